@@ -1,15 +1,17 @@
 package pgreplica.simulator;
 
 import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
 import java.util.List;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.SyncWish;
 import pgreplica.simulator.Incident.Hindrance;
 
 /**
- * Draws an {@link Incident} in which one node differs from the others: in its logins, libraries, release or commits. Or
- * a probe fails on all nodes. The libraries and the release stay as they are afterwards, so this is the last incident
- * of a {@link Site}.
+ * Draws an {@link Incident} in which one node differs from the others: in its logins, libraries, release, stream or
+ * commits. Or a probe fails on all nodes. The libraries and the release stay as they are afterwards, so this is the
+ * last incident of a {@link Site}.
  */
 final class NodeIncidents {
     private final World world;
@@ -36,9 +38,19 @@ final class NodeIncidents {
         }
         possible.add(this::failOverWhileAllProbesFail);
         possible.add(this::closeThePrimarysPort);
-        dice.oneOf(possible).run();
+        if (standbys.size() > 1 && new Dice(world.seed, "ill health").chance(0.15)) ailBesideAStalledStandby();
+        else dice.oneOf(possible).run();
         incident.leaveAlone();
         incident.repair();
+    }
+
+    /** The standby that the primary would prefer has long received nothing. */
+    private void ailBesideAStalledStandby() {
+        incident.hinder(Collections.max(standbys, Comparator.comparingInt(host -> host.priority)), Hindrance.STALLED);
+        incident.pass(dice.between(1000, 12_000));
+        incident.ail();
+        world.runUntil((IllHealthCheck.LIMIT_TIMEOUTS + 1) * world.history.timeoutMillis(),
+                () -> !primary.postgres.isPrimary());
     }
 
     private void failOverBesideRefusedLogins() {

@@ -40,6 +40,7 @@ final class World {
     final History history = new History(this);
     final FailoverCheck failovers = new FailoverCheck(this);
     final WritesCheck writes = new WritesCheck(this);
+    private final IllHealthCheck illHealth = new IllHealthCheck(this);
     final Consumer<String> trace;
     final boolean traces;
     private final PriorityQueue<Due> due = new PriorityQueue<>();
@@ -159,6 +160,7 @@ final class World {
             if (!host.frozen) host.postgres.observer.lookNow();
         }
         writes.look();
+        illHealth.look();
         in(LOOK_MILLIS, this::look);
     }
 

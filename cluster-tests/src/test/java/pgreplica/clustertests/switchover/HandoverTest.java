@@ -92,9 +92,17 @@ class HandoverTest {
     void nothingHoldsAHandoverOrAStopUpForLong() throws Exception {
         try (var cluster = start("off")) {
             var former = cluster.awaitPrimary();
-            cluster.others(former).forEach(Quorums::stopReceiving);
-            former.sql("app", "insert into counted values (1)");
-            var request = CompletableFuture.runAsync(() -> former.sql("select pg_replica.failover()"));
+            CompletableFuture<Void> request;
+            // The streams stall during the drain. An earlier stall would end the request while clients still write.
+            try (var open = begin(former, "insert into counted values (1)")) {
+                request = CompletableFuture.runAsync(() -> former.sql("select pg_replica.failover()"));
+                var late = held(former);
+                former.sql("select pg_terminate_backend(pid) from pg_stat_activity"
+                        + " where query = 'insert into counted values (0)'");
+                late.join();
+                cluster.others(former).forEach(Quorums::stopReceiving);
+                open.query("commit", LIMIT);
+            }
             former.awaitLog("writes are refused here: the primary is handing over", 0, LIMIT);
             assertThat(SentStatement.send(former, "insert into counted values (2)").await())
                     .as("a write that has waited for a handover that is given up")

@@ -52,7 +52,9 @@ class RequestedFailoverTest {
             var writer = cluster.startWriter().awaitRows(50);
             cluster.others(n1).forEach(Quorums::stopReceiving);
             writer.awaitRows(50);
-            assertThatThrownBy(() -> n1.sql("select pg_replica.failover()")).hasMessageContaining("still lacks")
+            // If the stall is noticed during the checkpoint, writes do not even pause.
+            assertThatThrownBy(() -> n1.sql("select pg_replica.failover()"))
+                    .hasMessageFindingMatch("still lacks|stream has stalled")
                     .hasMessageContaining("the primary goes on");
             writer.awaitRows(50);
             assertThat(cluster.awaitPrimary()).isEqualTo(n1);

@@ -60,6 +60,31 @@ class SwitchoverTargetTest {
     @Test
     @Guards(P11)
     @Tag("turn")
+    void oneWhoseStreamHasStalledIsNotChosen() {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitPrimary();
+            var stalled = cluster.others(primary).getFirst();
+            stalled.reconfigure(Map.of("pg_replica.priority", "200"));
+            stalled.signalPostmaster("HUP");
+            awaitShown(primary, stalled, "priority = 200 and can_take_over");
+            Quorums.stopReceiving(stalled);
+            primary.sql("create table orders ()");
+            awaitShown(primary, stalled, "attention = 'its stream has stalled'");
+            long mark = primary.logMark();
+            assertThatThrownBy(() -> primary.sql("select pg_replica.switchover('" + stalled + "')"))
+                    .hasMessageContaining("its stream has stalled");
+            assertThat(primary.logSince(mark)).doesNotContain("handing over");
+            awaitShown(primary, stalled, "not can_take_over");
+
+            primary.sql("select pg_replica.failover()");
+            assertThat(cluster.awaitPrimaryOtherThan(primary)).isEqualTo(cluster.others(primary).getLast());
+            stalled.thaw();
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
     void writesGoOnWhileItsReplayLags() {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();

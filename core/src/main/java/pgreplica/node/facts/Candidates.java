@@ -40,7 +40,7 @@ public final class Candidates {
 
     public enum Obstacle {
         NONE, UNLISTED, FOLLOWS_CLUSTER, SILENT, DOWN, WITNESS, PRIORITY_ZERO, RESTARTING, FAILS, NO_STREAM, NO_VOTE,
-        VOID_REPORT, OUTSIDE_SYNC_SET, COLLATION, OLD_DATA, NEEDS_THIS_NODE, LACKS_COMMITS, TRIED, PORT_NOT_REACHED
+        VOID_REPORT, OUTSIDE_SYNC_SET, COLLATION, OLD_DATA, STALLED, DOUBTFUL, NEEDS_THIS_NODE, LACKS_COMMITS, TRIED, PORT_NOT_REACHED
     }
 
     /** @param said the node's last status; empty if there is none, and for the leader itself in a failover */
@@ -123,16 +123,17 @@ public final class Candidates {
         if (getsWal && !streams(turn, said.get())) return Obstacle.NO_STREAM;
         if (!leads && Membership.voterOf(turn, node).isEmpty()) return Obstacle.NO_VOTE;
         if (!wal.isValid()) return Obstacle.VOID_REPORT;
-        // An unreachable primary that is the only member of the sync set passes its place on.
-        boolean outside = purpose == Purpose.UNREACHABLE ? turn.cluster.sync().waits()
-                : Reports.isOutside(turn, node, wal);
-        if (outside && !failover) return Obstacle.OUTSIDE_SYNC_SET;
         var collation = leads ? Collations.obstacle(turn)
                 : said.flatMap(status -> Collations.obstacle(turn, status.collation()));
         if (collation.isPresent()) return Obstacle.COLLATION;
         if (failover && OldData.isOld(turn, wal) && (leads || !mayBeOld(turn, node, wal))) return Obstacle.OLD_DATA;
-        if (outside) return Obstacle.OUTSIDE_SYNC_SET;
+        // An unreachable primary that is the only member of the sync set passes its place on.
+        if (purpose == Purpose.UNREACHABLE ? turn.cluster.sync().waits() : Reports.isOutside(turn, node, wal))
+            return Obstacle.OUTSIDE_SYNC_SET;
         if (leads) return Obstacle.NONE;
+        if (purpose == Purpose.PLANNED && Quorum.hasLongStalled(turn, node) && mayStay(turn)) return Obstacle.STALLED;
+        if (purpose == Purpose.ILL_HEALTH && OldData.isOld(turn, received(said.get()))) return Obstacle.OLD_DATA;
+        if (purpose == Purpose.ILL_HEALTH && said.get().health() != Health.SOUND) return Obstacle.DOUBTFUL;
         // The successor would take this for a switchover, and expect this node back as its standby.
         if (failover && turn.leaving.isToldToStop() && NextQuorum.needsThisNode(turn)) return Obstacle.NEEDS_THIS_NODE;
         if (purpose == Purpose.UNREACHABLE && OldData.commitsIn(turn, wal).isEmpty()) return Obstacle.LACKS_COMMITS;
@@ -164,6 +165,8 @@ public final class Candidates {
             case COLLATION -> said.isEmpty() ? Collations.obstacle(turn).get()
                     : "collation mismatch: it sorts text otherwise than the primary; " + Collations.REMEDY;
             case OLD_DATA -> "it lacks WAL that the last primary is known to have had";
+            case STALLED -> "its stream has stalled: it confirms no WAL";
+            case DOUBTFUL -> "its trial sessions fail";
             case NEEDS_THIS_NODE -> "it could not commit without this node";
             case LACKS_COMMITS -> "it lacks commits";
             case PORT_NOT_REACHED -> "no node reaches its PostgreSQL port";
@@ -178,6 +181,20 @@ public final class Candidates {
     private static boolean streams(Turn turn, NodeStatus said) {
         return said.streaming()
                 && turn.cluster.latest().map(Appointment::timeline).equals(Optional.of(said.following()));
+    }
+
+    /** Whether the primary here is not being stopped, and no operator insists on a handover at a loss. */
+    private static boolean mayStay(Turn turn) {
+        for (var request : turn.requests.values()) {
+            if (request.handsOver() && request.lossAllowed()) return false;
+        }
+        return !turn.leaving.isToldToStop();
+    }
+
+    /** How far a standby has come since its report. A promotion replays all that it has received. */
+    private static WalReport received(NodeStatus said) {
+        return new WalReport("", said.incarnation(), said.timeline(), said.replayed().max(said.flushed()), false,
+                false);
     }
 
     /** Whether another node with old data gets leadership all the same: it can fetch the rest, or judges the loss. */
@@ -209,6 +226,7 @@ public final class Candidates {
     /**
      * What the candidates are ordered by, the most important first.
      *
+     * @param stalled        the running primary cannot send it its WAL
      * @param mayRefuse      a running primary's guess that logins fail there. It can send its WAL to another standby
      * @param wal            more WAL wins. With equal WAL, a primary that still runs wins, since it needs no promotion
      * @param promotionHangs such a node would otherwise be asked again at each election, for its priority
@@ -218,17 +236,17 @@ public final class Candidates {
      * @param replaysLate    a promotion waits for the replay of all WAL
      * @param position       how far it has replayed in a failover, and otherwise how far it has received
      */
-    private record Rank(NodeId node, boolean mayRefuse, WalReport wal, boolean promotionHangs, boolean probeFails,
+    private record Rank(NodeId node, boolean stalled, boolean mayRefuse, WalReport wal, boolean promotionHangs, boolean probeFails,
             int lackingSlots, int priority, boolean replaysLate, Lsn position) {
         static Rank of(Turn turn, Purpose purpose, NodeId node, WalReport wal) {
             boolean refuses = Logins.obstacle(turn, node).isPresent();
             if (node.equals(turn.self())) {
-                return new Rank(node, false, wal, false, refuses || OwnHealth.of(turn) != Health.SOUND, 0,
+                return new Rank(node, false, false, wal, false, refuses || OwnHealth.of(turn) != Health.SOUND, 0,
                         turn.settings.priority(), false, turn.observed.replayed());
             }
             var status = turn.peer(node).status();
             if (purpose == Purpose.FAILOVER) {
-                return new Rank(node, false, wal, Primary.isPromotedInVain(turn, node),
+                return new Rank(node, false, false, wal, Primary.isPromotedInVain(turn, node),
                         refuses || status.map(NodeStatus::health).orElse(Health.SOUND) != Health.SOUND, 0,
                         status.map(NodeStatus::priority).orElse(-1), false,
                         status.map(NodeStatus::replayed).orElse(Lsn.ZERO));
@@ -238,15 +256,14 @@ public final class Candidates {
             boolean level = purpose == Purpose.UNREACHABLE || SwitchoverTarget.isNear(turn, said);
             var counted = new WalReport("", 0, Timeline.NONE, level ? turn.observed.flushed() : said.flushed(), false,
                     false);
-            if (purpose == Purpose.UNREACHABLE)
-                return new Rank(node, false, counted, false, false, 0, said.priority(), false, Lsn.ZERO);
-            if (!level) return new Rank(node, refuses, counted, false, false, 0, 0, false, said.flushed());
-            return new Rank(node, refuses, counted, false, false, SwitchoverTarget.lackingSlots(turn, said),
+            return new Rank(node, Quorum.hasLongStalled(turn, node), refuses, counted, false, false,
+                    SwitchoverTarget.lackingSlots(turn, said),
                     said.priority(), SwitchoverTarget.replaysLate(turn, said), said.flushed());
         }
 
         /** @param marginBytes a lead in {@code position} counts only if it is greater than this */
         boolean goesBefore(Rank other, long marginBytes) {
+            if (stalled != other.stalled) return other.stalled;
             if (mayRefuse != other.mayRefuse) return other.mayRefuse;
             int further = wal.compareProgress(other.wal);
             if (further != 0) return further > 0;

@@ -81,13 +81,23 @@ public final class Quorum {
         for (var node : Membership.standbys(turn)) {
             var peer = turn.peer(node);
             if (!Membership.answers(turn, node) || !peer.status().get().streaming()) continue;
-            var member = new Member(node, peer.status().get().incarnation());
-            // Unless commits wait, a short hitch does not count, nor does a stream that has just begun.
-            boolean lasts = turn.now - peer.confirmedAtMillis() > turn.settings.syncPatienceMillis()
-                    && confirmed(turn, member).isAfter(Lsn.ZERO);
-            if (!answers(turn, member) && (lasts || isStarvedFor(turn, 0))) stalled.add(node);
+            // Unless commits wait, a short hitch does not count.
+            if (hasLongStalled(turn, node) || isStarvedFor(turn, 0) && !confirms(turn, node)) stalled.add(node);
         }
         return stalled;
+    }
+
+    /** Whether a standby that is connected to the primary here has long confirmed nothing, although it lacks WAL. */
+    public static boolean hasLongStalled(Turn turn, NodeId node) {
+        var peer = turn.peer(node);
+        return turn.now - peer.confirmedAtMillis() > turn.settings.syncPatienceMillis() && !confirms(turn, node)
+                && peer.status().filter(said -> confirmed(turn, new Member(node, said.incarnation())).isAfter(Lsn.ZERO))
+                        .isPresent();
+    }
+
+    /** Whether the standby has all WAL of the primary here, or has confirmed some a moment ago. */
+    public static boolean confirms(Turn turn, NodeId node) {
+        return turn.peer(node).status().filter(said -> answers(turn, new Member(node, said.incarnation()))).isPresent();
     }
 
     /** The primary's reason while commits wait for stalled streams. The other nodes cannot see those. */

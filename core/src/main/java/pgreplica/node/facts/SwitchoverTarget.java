@@ -2,6 +2,7 @@ package pgreplica.node.facts;
 
 import java.util.Optional;
 import pgreplica.base.NodeId;
+import pgreplica.node.facts.Candidates.Obstacle;
 import pgreplica.node.facts.Candidates.Purpose;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage.NodeStatus;
@@ -32,6 +33,16 @@ public final class SwitchoverTarget {
     public static Optional<String> shownObstacle(Turn turn, NodeId node, Optional<NodeStatus> status) {
         return Candidates.words(turn, Candidates.standby(turn, Purpose.PLANNED, node, status))
                 .or(() -> Primary.node(turn).flatMap(primary -> Logins.failure(turn, primary, node)));
+    }
+
+    /** A text to append when no standby can take over. It names those that only a stalled stream keeps from it. */
+    public static String stalled(Turn turn) {
+        var text = new StringBuilder();
+        for (var standby : Candidates.others(turn, Purpose.PLANNED)) {
+            if (standby.obstacle() == Obstacle.STALLED)
+                text.append("; ").append(standby.node()).append(": ").append(Candidates.words(turn, standby).get());
+        }
+        return text.isEmpty() ? "" : text + "; failover(allow_loss => true) does without the WAL that is missing";
     }
 
     /** Whether the standby has received much more than it has replayed. Its promotion would wait for the rest. */

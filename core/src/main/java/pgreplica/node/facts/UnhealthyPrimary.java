@@ -3,9 +3,8 @@ package pgreplica.node.facts;
 import java.util.ArrayList;
 import java.util.Optional;
 import pgreplica.base.NodeId;
-import pgreplica.instance.WalReport;
+import pgreplica.node.facts.Candidates.Obstacle;
 import pgreplica.node.facts.Candidates.Purpose;
-import pgreplica.node.message.PeerMessage.Health;
 import pgreplica.node.state.Turn;
 
 /** Answers which standby replaces the unhealthy primary here (rule 27), or why none does. */
@@ -17,16 +16,7 @@ public final class UnhealthyPrimary {
     private UnhealthyPrimary() {}
 
     public static Optional<NodeId> heir(Turn turn) {
-        return Candidates.first(turn, Purpose.ILL_HEALTH)
-                .filter(node -> turn.peer(node).status().get().health() == Health.SOUND)
-                .filter(node -> !OldData.isOld(turn, positionOf(turn, node)));
-    }
-
-    /** How far a standby has come since its report. A promotion replays all that it has received. */
-    private static WalReport positionOf(Turn turn, NodeId standby) {
-        var said = turn.peer(standby).status().get();
-        return new WalReport("", said.incarnation(), said.timeline(), said.replayed().max(said.flushed()), false,
-                false);
+        return Candidates.first(turn, Purpose.ILL_HEALTH);
     }
 
     /** Whether the cause is a load that has overloaded another primary before, and would follow to the next one. */
@@ -61,8 +51,9 @@ public final class UnhealthyPrimary {
         var standbys = new ArrayList<String>();
         for (var node : Membership.standbys(turn)) {
             long bytes = Math.max(0, turn.observed.flushed().bytesAfter(turn.peer(node).reached().end()));
-            standbys.add(node + SwitchoverTarget.obstacle(turn, node).map(obstacle -> ": " + obstacle)
-                    .orElse(" lacks " + bytes + " bytes of WAL"));
+            var standby = Candidates.other(turn, Purpose.ILL_HEALTH, node);
+            var obstacle = Candidates.words(turn, standby).filter(_ -> standby.obstacle() != Obstacle.OLD_DATA);
+            standbys.add(node + obstacle.map(words -> ": " + words).orElse(" lacks " + bytes + " bytes of WAL"));
         }
         return standbys.isEmpty() ? "" : "; it stays primary because " + why + " (" + Texts.list(standbys) + ")";
     }

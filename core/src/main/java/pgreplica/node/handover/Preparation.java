@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.Optional;
 import pgreplica.base.Division;
 import pgreplica.base.NodeId;
+import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.facts.Texts;
 import pgreplica.node.leader.RequiredWalChange;
@@ -145,10 +146,14 @@ public final class Preparation {
         return lacksWal(turn, handover) ? handover.target() + " to receive WAL" : "a login to " + handover.target();
     }
 
-    /** A primary that cannot stay does not wait here: the WAL arrives sooner when clients add none. */
+    /**
+     * Whether the target lacks much WAL, or receives none just now. A primary that cannot stay does not wait here: the
+     * WAL arrives sooner when clients add none.
+     */
     private static boolean lacksWal(Turn turn, HandingOver handover) {
-        return canWait(turn) && handover.step() instanceof AwaitingReplay step
-                && step.goal().bytesAfter(Progress.received(turn, handover.target())) > FEW_BYTES;
+        if (!canWait(turn) || !(handover.step() instanceof AwaitingReplay step)) return false;
+        return step.goal().bytesAfter(Progress.received(turn, handover.target())) > FEW_BYTES
+                || !Stages.goesToOtherSite(turn) && !Quorum.confirms(turn, handover.target());
     }
 
     private static long unsentBytes(Turn turn, HandingOver handover) {

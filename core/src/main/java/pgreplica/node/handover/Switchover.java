@@ -9,6 +9,9 @@ import pgreplica.failover.Rule;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.consensus.OwnWal;
 import pgreplica.node.consensus.Requests;
+import pgreplica.node.facts.Candidates;
+import pgreplica.node.facts.Candidates.Obstacle;
+import pgreplica.node.facts.Candidates.Purpose;
 import pgreplica.node.facts.Collations;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Names;
@@ -95,7 +98,7 @@ public final class Switchover {
         if (request.asked() instanceof Request.Failover) {
             return SwitchoverTarget.best(turn).isPresent() ? Optional.empty()
                     : Optional.of("no standby can take over: none streams from the primary and may be primary"
-                            + Collations.heldBack(turn));
+                            + SwitchoverTarget.stalled(turn) + Collations.heldBack(turn));
         }
         return cannotTakeOver(turn, request.target().get());
     }
@@ -105,8 +108,8 @@ public final class Switchover {
     }
 
     /**
-     * A target may refuse the trial login, be told to stop, or die after it was chosen. Unless the operator has named
-     * it, the next best is tried. A primary that is being stopped cannot stay, so it keeps the last one.
+     * A target may refuse the trial login, be told to stop, stall or die after it was chosen. Unless the operator has
+     * named it, the next best is tried. A primary that is being stopped cannot stay, so it keeps the last one.
      */
     private static void dropUnfitTarget(Turn turn) {
         if (!(turn.leaving instanceof HandingOver handover) || Stages.isOutOfHand(turn)) return;
@@ -117,7 +120,8 @@ public final class Switchover {
         if (prepares) Leading.noteTried(turn, target);
         boolean barred = turn.peer(target).status().filter(status -> status.priority() == 0).isPresent();
         boolean gone = prepares && !turn.peer(target).connected();
-        var obstacle = barred || gone ? cannotTakeOver(turn, target)
+        boolean stalled = prepares && Candidates.other(turn, Purpose.PLANNED, target).obstacle() == Obstacle.STALLED;
+        var obstacle = barred || gone || stalled ? cannotTakeOver(turn, target)
                 : LoginTrial.obstacle(turn, target)
                         .filter(_ -> handover.cause() != Cause.UNREACHABLE && !RequiredWalChange.isLossAccepted(turn));
         if (obstacle.isEmpty()) return;

@@ -35,11 +35,12 @@ final class Overview {
         var notes = new ArrayList<String>();
         var status = OwnStatus.of(turn, node);
         boolean isCandidate = status.state() == State.STREAMING && status.priority() > 0;
+        boolean stalled = Quorum.stalled(turn).contains(node);
         if (!reason.isEmpty()) notes.add(reason);
-        else if (isCandidate && !obstacle.isEmpty()) notes.add("cannot take over: " + obstacle);
+        else if (isCandidate && !stalled && !obstacle.isEmpty()) notes.add("cannot take over: " + obstacle);
         if (isCandidate && Primary.servesHere(turn)) SwitchoverTarget.slotsAtStake(turn, node).ifPresent(notes::add);
         OwnStatus.awaitedSnapshot(turn, node).ifPresent(notes::add);
-        if (Quorum.stalled(turn).contains(node)) notes.add("its stream has stalled");
+        if (stalled) notes.add("its stream has stalled");
         for (var backlog : turn.reported.backlogs()) {
             if (backlog.node().equals(node) && turn.now - backlog.sinceMillis() >= STALLED_AFTER_MILLIS)
                 notes.add("replay is paused or blocked");
