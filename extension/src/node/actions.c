@@ -365,6 +365,7 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 			pgr_assistant_try_login(action->TryLogin.node, action->TryLogin.port_only);
 			break;
 		case PGR_ACTION_HurryReplay:
+			pgr_gate_hurry();
 			pgr_replay_hurry(action->HurryReplay.until_ms, pgr_gate_is_streaming());
 			break;
 		case PGR_ACTION_ForgetFailure:

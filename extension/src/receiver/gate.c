@@ -23,6 +23,10 @@
 
 PgrGateShared *pgr_gate = NULL;
 
+/* In the node worker: the epoch of a connection that was kept after a network outage, and what it had received. */
+static uint64 kept_in = 0;
+static XLogRecPtr kept_at;
+
 void
 pgr_gate_init(void)
 {
@@ -116,11 +120,19 @@ pgr_gate_open(const PgrUpstream *upstream)
 		WalRcvForceReply();
 }
 
+static void
+connect_anew(void)
+{
+	pg_atomic_write_u32(&pgr_gate->attempts, 0);
+	pg_atomic_fetch_add_u64(&pgr_gate->epoch, 2); /* closed and opened */
+	end_old_connection();
+}
+
 /*
  * After a network outage the WAL connection may be silent for as long again, because TCP doubles its pauses.  So the
  * WAL receiver connects anew when the upstream can be reached again.  But PostgreSQL starts the next one only when
  * replay has used up its WAL: while replay lags, waits for a query or is paused, the old connection is the better
- * chance.
+ * chance.  That changes if commits wait for it: see pgr_gate_hurry().
  */
 void
 pgr_gate_note_contact(const char *node, bool connected)
@@ -134,11 +146,20 @@ pgr_gate_note_contact(const char *node, bool connected)
 	if (lost_in != epoch)
 		lost_ms = pgr_now_ms();
 	lost_in = connected ? 0 : epoch;
-	if (!connected || pgr_now_ms() - lost_ms < LONG_BREAK_MS || pgr_is_before_start || !pgr_replay_waits_for_wal())
+	if (!connected || pgr_now_ms() - lost_ms < LONG_BREAK_MS || pgr_is_before_start || WalRcv == NULL)
 		return;
-	pg_atomic_write_u32(&pgr_gate->attempts, 0);
-	pg_atomic_fetch_add_u64(&pgr_gate->epoch, 2); /* closed and opened */
-	end_old_connection();
+	kept_in = epoch;
+	kept_at = pg_atomic_read_u64(&WalRcv->writtenUpto);
+	if (pgr_replay_waits_for_wal())
+		connect_anew();
+}
+
+void
+pgr_gate_hurry(void)
+{
+	if (pgr_gate_is_open() && kept_in == pg_atomic_read_u64(&pgr_gate->epoch) &&
+		kept_at == pg_atomic_read_u64(&WalRcv->writtenUpto))
+		connect_anew();
 }
 
 bool

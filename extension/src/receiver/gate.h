@@ -93,6 +93,9 @@ extern void pgr_gate_open(const PgrUpstream *upstream);
 /* The node worker has lost its own connection to a node, or has made one. */
 extern void pgr_gate_note_contact(const char *node, bool connected);
 
+/* The primary waits for this standby: gives up a connection that has been silent since a network outage. */
+extern void pgr_gate_hurry(void);
+
 extern bool pgr_gate_is_open(void);
 
 /* The connection that the gate is open for is established and streaming. */

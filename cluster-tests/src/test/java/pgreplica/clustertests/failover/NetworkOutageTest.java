@@ -4,14 +4,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 
 import java.time.Duration;
-
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-
+import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Speed;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
+import pgreplica.harness.Layout;
+import pgreplica.harness.Node;
 
 /** A standby does not wait for TCP to notice that the network is back. */
 @Tag("cluster")
@@ -40,5 +42,37 @@ class NetworkOutageTest {
                     cluster::describe);
             assertThat(primary.sql("select count(*) from pg_stat_replication").single()).isEqualTo("2");
         }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    @Tag("speed")
+    void commitsResumeSoonAlthoughReplayWaitsForAReport() {
+        try (var cluster = Cluster.of(3).layout(Layout.WITNESS).syncMode("quorum").namespaces()
+                .set("max_standby_streaming_delay", "-1").start()) {
+            var primary = cluster.awaitPrimary();
+            var standby = cluster.others(primary).getFirst();
+            primary.sql("create table facts as select 1 as i");
+            Checks.awaitReceived(standby, primary);
+            awaitTrue(standby, "select to_regclass('facts') is not null");
+            var report = CompletableFuture.runAsync(() -> standby.sql("postgres",
+                    "select pg_sleep(3600) from facts", Await.LIMIT));
+            awaitTrue(standby, "select count(*) = 1 from pg_stat_activity where wait_event = 'PgSleep'");
+            primary.sql("truncate facts");
+            awaitTrue(standby, "select count(*) = 1 from pg_locks where not granted");
+
+            cluster.isolate(standby);
+            var commit = CompletableFuture
+                    .runAsync(() -> primary.sql("postgres", "create table orders ()", Await.LIMIT));
+            Await.staysTrue("the commit waits", OUTAGE, () -> !commit.isDone() && !report.isDone(), cluster::describe);
+            cluster.heal();
+            assertThat(commit).succeedsWithin(Speed.limit(Duration.ofSeconds(5)));
+            assertThat(cluster.awaitPrimary()).isEqualTo(primary);
+        }
+    }
+
+    private static void awaitTrue(Node node, String query) {
+        Await.condition(query, Await.LIMIT, () -> node.sql(query).single().equals("t"), node::describe);
     }
 }

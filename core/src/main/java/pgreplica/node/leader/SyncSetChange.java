@@ -75,15 +75,19 @@ public final class SyncSetChange {
                 since(turn, relief, syncing.reliefSinceMillis()));
     }
 
-    /** A standby whose replay is paused begins no stream. It resumes if commits cannot go on without standbys. */
+    /**
+     * A standby whose replay is paused or waits for a query begins no stream, and keeps one that is silent since a
+     * network outage. It gives that up only if commits have waited for long, since that can cancel a dump or a report.
+     */
     private static void hurryStandbys(Turn turn) {
         if (turn.settings.sync().mode() != SyncWish.Mode.QUORUM
-                || !Quorum.isStarvedFor(turn, turn.settings.electionTimeoutMillis()))
+                || !Quorum.isStarvedFor(turn, turn.settings.syncPatienceMillis()))
             return;
         for (var node : Membership.standbys(turn)) {
             var peer = turn.peer(node);
-            if (peer.heardAtMillis() == turn.now && peer.format() >= Format.SECOND
-                    && peer.status().filter(said -> !said.streaming() && !said.endProven()).isPresent())
+            if (peer.heardAtMillis() != turn.now || peer.format() < Format.SECOND) continue;
+            var said = peer.status().get();
+            if (said.streaming() ? !Quorum.confirms(turn, node) : !said.endProven())
                 turn.send(node, new PeerMessage.CatchUp());
         }
     }
