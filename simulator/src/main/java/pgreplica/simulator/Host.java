@@ -85,6 +85,7 @@ final class Host {
     /** When the host last read the operators' settings. */
     long wishedMillis;
     boolean witness;
+    String zone = "";
     String givenUpSlot = "";
     /** The release of pg_replica that the next worker reports. An unknown one counts as the newest. */
     String release = "15.1";
@@ -278,6 +279,7 @@ final class Host {
                 collation(), beforeStart, 1_700_000_000_000L + wallClock.between(-10_000_000, 10_000_000));
         give(new HostEvent.Start(settings, dice.any(), disk.read()));
         postgres.observer.recall();
+        if (!zone.isEmpty()) give(new Event.ZoneConfigured(zone));
         if (!asVoterChild) planned.tell();
     }
 

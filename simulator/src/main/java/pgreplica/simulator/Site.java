@@ -26,6 +26,8 @@ final class Site implements Story {
         world.hostsRest = dice.chance(0.5);
         world.busySeconds = dice.chance(0.15) ? 6 : 0;
         drawNodes();
+        var zones = new Dice(seed, "zones");
+        if (zones.chance(0.25)) world.hosts.forEach(host -> host.zone = zones.oneOf(List.of("", "a", "a", "b")));
     }
 
     /** The first node founds the cluster, so it holds data and may be promoted. */
@@ -58,7 +60,7 @@ final class Site implements Story {
     public void go() {
         for (var host : world.hosts) {
             world.say(host, "HAS " + world.sync.mode() + (host.witness ? ", no data" : ", priority " + host.priority)
-                    + ", " + host.ownLimits.orElseThrow());
+                    + (host.zone.isEmpty() ? "" : ", zone " + host.zone) + ", " + host.ownLimits.orElseThrow());
             host.boot();
         }
         world.start();

@@ -145,6 +145,40 @@ class SwitchoverTargetTest {
         }
     }
 
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void oneInTheZoneOfThePrimaryIsPreferredOnRequestAndAfterACrash() {
+        try (var cluster = Cluster.of(3).set("autovacuum", "off").start()) {
+            var first = cluster.awaitPrimary();
+            var far = cluster.others(first).getFirst();
+            var near = cluster.others(first).getLast();
+            for (var node : cluster.nodes()) {
+                node.reconfigure(Map.of("pg_replica.zone", node.equals(far) ? "b" : "a"));
+                node.signalPostmaster("HUP");
+            }
+            awaitZones(cluster);
+            first.sql("select pg_replica.failover()");
+            assertThat(cluster.awaitPrimaryOtherThan(first)).isEqualTo(near);
+            cluster.awaitWhole();
+            near.sql("select pg_replica.failover()");
+            assertThat(cluster.awaitPrimaryOtherThan(near)).isEqualTo(first);
+
+            cluster.awaitWhole();
+            awaitZones(cluster);
+            first.sql("checkpoint");
+            cluster.others(first).forEach(standby -> Checks.awaitReceived(standby, first));
+            first.kill();
+            assertThat(cluster.awaitPrimaryOtherThan(first)).isEqualTo(near);
+        }
+    }
+
+    private static void awaitZones(Cluster cluster) {
+        var query = "select value from pg_replica.check() where setting = 'pg_replica.zone'";
+        Await.condition("all nodes know the zones", LIMIT, () -> cluster.nodes().stream()
+                .allMatch(node -> node.sql(query).column(0).equals(List.of("a: n1, n3; b: n2"))), cluster::describe);
+    }
+
     private static void awaitShown(Node primary, Node node, String condition) {
         var query = "select " + condition + " from pg_replica.members() where node = '" + node + "'";
         Await.condition(query, Cluster.PRIMARY_LIMIT, () -> "t".equals(primary.sql(query).single()), node::describe);

@@ -13,6 +13,7 @@ import pgreplica.instance.DataCondition;
 import pgreplica.instance.WalReport;
 import pgreplica.node.message.PeerMessage.Health;
 import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.state.Mandate.Origin;
 import pgreplica.node.state.Turn;
 
 /**
@@ -40,7 +41,8 @@ public final class Candidates {
 
     public enum Obstacle {
         NONE, UNLISTED, FOLLOWS_CLUSTER, SILENT, DOWN, WITNESS, PRIORITY_ZERO, RESTARTING, FAILS, NO_STREAM, NO_VOTE,
-        VOID_REPORT, OUTSIDE_SYNC_SET, COLLATION, OLD_DATA, STALLED, DOUBTFUL, NEEDS_THIS_NODE, LACKS_COMMITS, TRIED, PORT_NOT_REACHED
+        VOID_REPORT, OUTSIDE_SYNC_SET, COLLATION, OLD_DATA, STALLED, DOUBTFUL, NEEDS_THIS_NODE, LACKS_COMMITS, TRIED,
+        PORT_NOT_REACHED
     }
 
     /** @param said the node's last status; empty if there is none, and for the leader itself in a failover */
@@ -91,14 +93,17 @@ public final class Candidates {
     /** In a failover, the first of the other nodes that qualify and that this one gives way to. */
     public static Optional<NodeId> better(Turn turn) {
         var own = OwnData.report(turn);
-        return first(turn, Purpose.FAILOVER, other -> isBetter(turn, other.node(), other.wal(), own));
+        // Nodes may remember different zones of a primary that is gone, and would hand leadership back and forth.
+        boolean agreed = turn.cluster.lastServing().filter(last -> Membership.answers(turn, last.node())).isPresent();
+        String zone = turn.mandate().origin() == Origin.ELECTION || agreed ? lastZone(turn) : "";
+        return first(turn, Purpose.FAILOVER, other -> isBetter(turn, other.node(), other.wal(), own, zone));
     }
 
     private static Optional<NodeId> first(Turn turn, Purpose purpose, Predicate<Candidate> wanted) {
         Optional<Rank> first = Optional.empty();
         for (var candidate : others(turn, purpose)) {
             if (!candidate.qualifies() || !wanted.test(candidate)) continue;
-            var rank = Rank.of(turn, purpose, candidate.node(), candidate.wal());
+            var rank = Rank.of(turn, purpose, candidate.node(), candidate.wal(), lastZone(turn));
             if (first.isEmpty() || rank.goesBefore(first.get(), 0)) first = Optional.of(rank);
         }
         return first.map(Rank::node);
@@ -205,11 +210,26 @@ public final class Candidates {
                 || !OldData.isOld(turn, WalSource.afterFetch(turn, node, wal));
     }
 
+    /** The zone of the last primary that served; empty if it has none, or was not heard since this node started. */
+    private static String lastZone(Turn turn) {
+        return turn.cluster.lastServing().map(last -> zoneOf(turn, last.node())).orElse("");
+    }
+
+    private static String zoneOf(Turn turn, NodeId node) {
+        return node.equals(turn.self()) ? turn.server.zone()
+                : turn.peer(node).status().map(NodeStatus::zone).orElse("");
+    }
+
+    /** Whether that node goes before this one for more than its zone. Nobody is waited for because of a zone. */
+    public static boolean isBetter(Turn turn, NodeId node, WalReport report, WalReport own) {
+        return isBetter(turn, node, report, own, "");
+    }
+
     /**
      * Only a strictly better node is worth another election, or leadership would go round in circles. A node that was
      * told to take over keeps leadership, unless a standby has more WAL (B8, P4).
      */
-    public static boolean isBetter(Turn turn, NodeId node, WalReport report, WalReport own) {
+    private static boolean isBetter(Turn turn, NodeId node, WalReport report, WalReport own, String zone) {
         if (!own.isValid()) return false;
         int progress = report.compareProgress(own);
         // A primary that handed over may have more, written behind its closed fence. A standby with more WAL was passed
@@ -219,8 +239,8 @@ public final class Candidates {
         boolean unseenTie = progress == 0 && Primary.whyLastLeft(turn) == ChangeCause.CRASH;
         if (turn.mandate().isHandover() && !unseenTie) return progress > 0 && !handedOver;
         if (turn.cluster.paused()) return progress > 0; // With equal WAL the primary keeps its place.
-        return Rank.of(turn, Purpose.FAILOVER, node, report)
-                .goesBefore(Rank.of(turn, Purpose.FAILOVER, turn.self(), own), turn.settings.nearBytes());
+        return Rank.of(turn, Purpose.FAILOVER, node, report, zone)
+                .goesBefore(Rank.of(turn, Purpose.FAILOVER, turn.self(), own, zone), turn.settings.nearBytes());
     }
 
     /**
@@ -233,32 +253,34 @@ public final class Candidates {
      * @param probeFails     a probe says that logins fail there. A probe can be wrong, so it only breaks a tie
      * @param lackingSlots   a failover slot that the new primary lacks is dropped everywhere
      * @param priority       its {@code pg_replica.priority}; below 0 if the node has sent its vote, but no status yet
+     * @param inZone         it is in the zone of the last primary, and has little to replay
      * @param replaysLate    a promotion waits for the replay of all WAL
      * @param position       how far it has replayed in a failover, and otherwise how far it has received
      */
-    private record Rank(NodeId node, boolean stalled, boolean mayRefuse, WalReport wal, boolean promotionHangs, boolean probeFails,
-            int lackingSlots, int priority, boolean replaysLate, Lsn position) {
-        static Rank of(Turn turn, Purpose purpose, NodeId node, WalReport wal) {
+    private record Rank(NodeId node, boolean stalled, boolean mayRefuse, WalReport wal, boolean promotionHangs,
+            boolean probeFails, int lackingSlots, int priority, boolean inZone, boolean replaysLate, Lsn position) {
+        /** @param zone the zone to prefer; empty for none */
+        static Rank of(Turn turn, Purpose purpose, NodeId node, WalReport wal, String zone) {
             boolean refuses = Logins.obstacle(turn, node).isPresent();
-            if (node.equals(turn.self())) {
-                return new Rank(node, false, false, wal, false, refuses || OwnHealth.of(turn) != Health.SOUND, 0,
-                        turn.settings.priority(), false, turn.observed.replayed());
-            }
+            boolean inZone = !zone.isEmpty() && zone.equals(zoneOf(turn, node));
             var status = turn.peer(node).status();
             if (purpose == Purpose.FAILOVER) {
-                return new Rank(node, false, false, wal, Primary.isPromotedInVain(turn, node),
-                        refuses || status.map(NodeStatus::health).orElse(Health.SOUND) != Health.SOUND, 0,
-                        status.map(NodeStatus::priority).orElse(-1), false,
-                        status.map(NodeStatus::replayed).orElse(Lsn.ZERO));
+                boolean here = node.equals(turn.self());
+                var health = here ? OwnHealth.of(turn) : status.map(NodeStatus::health).orElse(Health.SOUND);
+                int priority = here ? turn.settings.priority() : status.map(NodeStatus::priority).orElse(-1);
+                var replayed = here ? turn.observed.replayed() : status.map(NodeStatus::replayed).orElse(Lsn.ZERO);
+                return new Rank(node, false, false, wal, !here && Primary.isPromotedInVain(turn, node),
+                        refuses || health != Health.SOUND, 0, priority,
+                        inZone && wal.end().bytesAfter(replayed) <= turn.settings.nearBytes(), false, replayed);
             }
             var said = status.get();
             // The target gets all commits before it takes over, so standbys that lag by little count as level.
             boolean level = purpose == Purpose.UNREACHABLE || SwitchoverTarget.isNear(turn, said);
             var counted = new WalReport("", 0, Timeline.NONE, level ? turn.observed.flushed() : said.flushed(), false,
                     false);
+            boolean late = SwitchoverTarget.replaysLate(turn, said);
             return new Rank(node, Quorum.hasLongStalled(turn, node), refuses, counted, false, false,
-                    SwitchoverTarget.lackingSlots(turn, said),
-                    said.priority(), SwitchoverTarget.replaysLate(turn, said), said.flushed());
+                    SwitchoverTarget.lackingSlots(turn, said), said.priority(), inZone && !late, late, said.flushed());
         }
 
         /** @param marginBytes a lead in {@code position} counts only if it is greater than this */
@@ -272,6 +294,7 @@ public final class Candidates {
             if (probeFails != other.probeFails) return other.probeFails;
             if (lackingSlots != other.lackingSlots) return lackingSlots < other.lackingSlots;
             if (priority != other.priority) return priority > other.priority;
+            if (inZone != other.inZone) return inZone;
             if (replaysLate != other.replaysLate) return other.replaysLate;
             return position.bytesAfter(other.position) > marginBytes;
         }

@@ -92,7 +92,7 @@ public final class Leading {
         // Any other leader passes leadership on at once, and leaves the waits and the limit on loss to its successor.
         boolean hasChosen = paused || turn.mandate().isHandover() || isLastPrimary(turn, by)
                 || !turn.peer(by).judgesLossItself();
-        return hasChosen ? Origin.HANDOVER : Origin.ELECTION;
+        return hasChosen ? Origin.HANDOVER : Origin.PASSED_ON;
     }
 
     /** After its start, this node may not have heard yet that the later appointments in its log are committed. */

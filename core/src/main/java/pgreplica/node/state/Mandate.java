@@ -10,10 +10,15 @@ package pgreplica.node.state;
 public record Mandate(Origin origin, boolean allowsAnyLoss) {
     public enum Origin {
         /**
-         * This node won an election, or got leadership from a node that judged nothing, such as a witness. It waits for
-         * the last primary, compares all candidates, and applies its own {@code max_failover_lag}.
+         * This node won an election. It waits for the last primary, compares all candidates, and applies its own
+         * {@code max_failover_lag}.
          */
         ELECTION,
+        /**
+         * As {@link #ELECTION}, but leadership came from a node that chose this one and judged nothing else, such as a
+         * witness. This node does not pass it on only because of a zone.
+         */
+        PASSED_ON,
         /**
          * The former leader has done the waiting and has chosen this node, but could not vouch for the loss: it was a
          * primary that had crashed, for example. This node gives way only to more WAL, and applies its own
@@ -36,7 +41,7 @@ public record Mandate(Origin origin, boolean allowsAnyLoss) {
     }
 
     public boolean isHandover() {
-        return origin != Origin.ELECTION;
+        return origin == Origin.HANDOVER || isApproved();
     }
 
     public boolean isApproved() {

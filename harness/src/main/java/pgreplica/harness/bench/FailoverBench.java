@@ -4,6 +4,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 
 import pgreplica.harness.Cluster;
@@ -24,6 +25,8 @@ public final class FailoverBench {
     public enum Case {
         /** SIGKILL to all of its processes. */
         crash,
+        /** The same while one standby shares its zone. A cluster without zones takes turns with this one. */
+        zone,
         /** SIGKILL to its postmaster only. */
         postmaster,
         /** SIGKILL to its node worker only: the server recovers by itself, and may be the primary again. */
@@ -44,6 +47,7 @@ public final class FailoverBench {
     private final List<Double> lost = new ArrayList<>();
     private final List<Double> zombies = new ArrayList<>();
     private final List<Double> reattached = new ArrayList<>();
+    private final List<Double> stayed = new ArrayList<>();
     private final List<Double> rewinds = new ArrayList<>();
 
     public FailoverBench(Case fault, Cluster cluster, String label) {
@@ -55,15 +59,17 @@ public final class FailoverBench {
     /** @param beside the build of another release, whose cluster takes turns with that of this one */
     public static Report run(Case fault, int runs, String syncMode, String version, Optional<Path> beside) {
         try (var cluster = start(fault, syncMode, version, Optional.empty());
-                var other = beside.isEmpty() ? null : start(fault, syncMode, version, beside)) {
+                var other = beside.isEmpty() && fault != Case.zone ? null : start(fault, syncMode, version, beside)) {
             var bench = new FailoverBench(fault, cluster, "");
-            var otherBench = new FailoverBench(fault, other, " beside");
+            var otherBench = new FailoverBench(fault == Case.zone ? Case.crash : fault, other, " beside");
             for (int run = 1; run <= runs; run++) {
                 bench.runOnce();
                 if (other != null) otherBench.runOnce();
             }
             var report = bench.report(syncMode, version);
-            if (other != null) report.add(new Statistics("the same with " + beside.get(), "ms", otherBench.gaps));
+            String without = fault == Case.zone ? " without zones" : "";
+            if (other != null) report.add(new Statistics(
+                    "the same" + without + beside.map(build -> " with " + build).orElse(""), "ms", otherBench.gaps));
             bench.addDetails(report);
             return report;
         }
@@ -81,6 +87,9 @@ public final class FailoverBench {
     public double runOnce() {
         int run = gaps.size() + 1;
         var primary = cluster.awaitPrimary();
+        // The last standby by name is the one that usually loses the election, and has to be handed leadership.
+        var near = cluster.others(primary).getLast();
+        if (fault == Case.zone) shareZone(List.of(primary, near));
         var follower = cluster.startWriter().awaitRows(ROWS_BEFORE);
         // Each run meets the heartbeats at another moment.
         long due = System.nanoTime() + WRITES_BEFORE.plusMillis(run * 37 % 333).toNanos();
@@ -97,6 +106,7 @@ public final class FailoverBench {
         gaps.add(gap);
         var promoted = cluster.awaitPrimaryOtherThan(primary);
         lost.add((double) follower.stop().acknowledgedButMissingFrom(promoted).size());
+        stayed.add(promoted.equals(near) ? 1.0 : 0.0);
 
         long back = repair(primary);
         cluster.awaitWhole();
@@ -113,6 +123,13 @@ public final class FailoverBench {
                 run, label, primary, promoted, gap, rejoins.getLast(), lost.getLast(), zombies.getLast(),
                 rewinds.getLast(), reattached.getLast());
         return gap;
+    }
+
+    private void shareZone(List<Node> nodes) {
+        for (var node : cluster.nodes()) {
+            node.reconfigure(Map.of("pg_replica.zone", nodes.contains(node) ? "a" : "b"));
+            node.signalPostmaster("HUP");
+        }
     }
 
     private double recovered(Node primary, long logged, long instant, Writer follower, Writer pinned) {
@@ -133,7 +150,7 @@ public final class FailoverBench {
 
     private long strike(Node primary) {
         return switch (fault) {
-            case crash -> primary.kill();
+            case crash, zone -> primary.kill();
             case postmaster -> primary.killPostmaster();
             case worker -> primary.killWorker();
             case silent -> cluster.isolateCompletely(primary);
@@ -148,7 +165,7 @@ public final class FailoverBench {
 
     private long repair(Node former) {
         return switch (fault) {
-            case crash, postmaster -> {
+            case crash, zone, postmaster -> {
                 former.kill();
                 long instant = System.nanoTime();
                 former.start();
@@ -175,6 +192,7 @@ public final class FailoverBench {
 
     private void addDetails(Report report) {
         report.add(new Statistics("acknowledged rows missing from the new primary", "rows", lost));
+        if (fault == Case.zone) report.add(new Statistics("new primaries in the same zone", "per run", stayed));
         if (fault == Case.worker) return;
         report.add(new Statistics("from the promotion to the other standby streaming from it", "ms", reattached));
         report.add(new Statistics("from the repair to three healthy nodes", "ms", rejoins));
