@@ -6,8 +6,10 @@
 
 #include "storage/fd.h"
 
+#include "base/clock.h"
 #include "check/subjects.h"
-#include "fence/fence.h"
+#include "node/worker.h"
+#include "runtime/shared_numbers.h"
 
 /* Where versions 2 and 1 of cgroups have the controller. */
 static const char *const mounts[] = {"/sys/fs/cgroup", "/sys/fs/cgroup/cpu"};
@@ -20,7 +22,8 @@ report_throttling(PgrReport *to, const char *mount, const char *cgroup)
 	char line[128];
 	long long periods = 0;
 	long long throttled = 0;
-	bool stalls = pgr_fence != NULL && pgr_fence_was_starved();
+	int64 stalled_ms = pgr_worker == NULL ? 0 : (int64) pg_atomic_read_u64(&pgr_worker->primary_stalled_ms);
+	bool stalls = stalled_ms != 0 && pgr_now_ms() - stalled_ms < PGR_MILLIS_OVERLOAD_REMEMBERED;
 
 	if (file == NULL)
 		return false;

@@ -72,8 +72,10 @@ pgr_loop_tell_overload(PgrLoop *loop)
 	read_ms = now;
 	waited_ms = pgr_cpu_times_of(getpid()).waited_ns / 1000000;
 	stalled_ms = was_read ? Min(stalled_ms, waited_ms - before_ms) : 0;
+	if (stalled_ms >= least_ms && primary)
+		pg_atomic_write_u64(&pgr_fence->starved_ms, now);
 	if (stalled_ms >= least_ms)
-		pg_atomic_write_u64(primary ? &pgr_fence->starved_ms : &pgr_worker->stalled_ms, now);
+		pg_atomic_write_u64(primary ? &pgr_worker->primary_stalled_ms : &pgr_worker->stalled_ms, now);
 	else if (!primary || pg_atomic_read_u32(&pgr_assistant->sessions_overloaded) == 0)
 		return;
 	pgr_event_overloaded(&loop->event, stalled_ms >= least_ms ? (int) Min(stalled_ms, PG_INT32_MAX) : 0);

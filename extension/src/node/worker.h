@@ -12,17 +12,18 @@
 /* It survives the worker. */
 typedef struct PgrWorkerShared
 {
-	pg_atomic_uint32 pid;				/* 0: no worker runs */
-	pg_atomic_uint64 heartbeat_ms;		/* CLOCK_BOOTTIME of the loop's last turn */
-	pg_atomic_uint32 storing;			/* 1 while the worker waits for its disk */
-	pg_atomic_uint32 leave_now;			/* SIGTERM means: leave from wherever you are */
-	pg_atomic_uint32 starts;			/* worker starts since the postmaster started */
-	pg_atomic_uint32 failures;			/* in quick succession, for the back-off */
-	pg_atomic_uint64 primary_lsn;		/* of the action PrimaryIsAt */
-	pg_atomic_uint64 readers_until_ms;	/* of the action KeepReaders */
-	pg_atomic_uint64 readers_lsn;		/* likewise */
-	pg_atomic_uint64 stalled_ms;		/* when a standby's worker last stalled for lack of CPU time; 0: never */
-	pg_atomic_uint64 leader_silence_ms; /* the longest one lately */
+	pg_atomic_uint32 pid;				 /* 0: no worker runs */
+	pg_atomic_uint64 heartbeat_ms;		 /* CLOCK_BOOTTIME of the loop's last turn */
+	pg_atomic_uint32 storing;			 /* 1 while the worker waits for its disk */
+	pg_atomic_uint32 leave_now;			 /* SIGTERM means: leave from wherever you are */
+	pg_atomic_uint32 starts;			 /* worker starts since the postmaster started */
+	pg_atomic_uint32 failures;			 /* in quick succession, for the back-off */
+	pg_atomic_uint64 primary_lsn;		 /* of the action PrimaryIsAt */
+	pg_atomic_uint64 readers_until_ms;	 /* of the action KeepReaders */
+	pg_atomic_uint64 readers_lsn;		 /* likewise */
+	pg_atomic_uint64 stalled_ms;		 /* when a standby's worker last stalled for lack of CPU time; 0: never */
+	pg_atomic_uint64 primary_stalled_ms; /* the same for a primary's */
+	pg_atomic_uint64 leader_silence_ms;	 /* the longest one lately */
 } PgrWorkerShared;
 
 /* The last action Remember.  Unlike all other shared memory of the worker, a crash of the server does not reset it. */
