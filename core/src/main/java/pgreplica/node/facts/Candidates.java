@@ -11,6 +11,7 @@ import pgreplica.cluster.Appointment;
 import pgreplica.cluster.ChangeCause;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.WalReport;
+import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage.Health;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.state.Mandate.Origin;
@@ -178,9 +179,20 @@ public final class Candidates {
         });
     }
 
-    /** Whether the node's priority or collations forbid its promotion, whatever WAL it has. */
-    static boolean isBarred(Turn turn, NodeStatus said) {
-        return said.priority() == 0 || Collations.obstacle(turn, said.collation()).isPresent();
+    /** Whether the standby has received much more than it has replayed. Its promotion would wait for the rest. */
+    public static boolean replaysLate(Turn turn, NodeStatus status) {
+        return status.flushed().bytesAfter(status.replayed()) > turn.settings.nearBytes();
+    }
+
+    static boolean isNear(Turn turn, NodeStatus status) {
+        return turn.observed.flushed().bytesAfter(status.flushed()) <= turn.settings.nearBytes();
+    }
+
+    /** How many failover slots of the primary here the standby has no persistent copy of. */
+    static int lackingSlots(Turn turn, NodeStatus status) {
+        // An older release does not say.
+        if (Format.of(status.version()) < Format.SECOND) return 0;
+        return Math.max(0, turn.server.failoverSlots() - status.failoverSlots());
     }
 
     private static boolean streams(Turn turn, NodeStatus said) {
@@ -257,6 +269,7 @@ public final class Candidates {
      * @param replaysLate    a promotion waits for the replay of all WAL
      * @param position       how far it has replayed in a failover, and otherwise how far it has received
      */
+    @OnlyReads
     private record Rank(NodeId node, boolean stalled, boolean mayRefuse, WalReport wal, boolean promotionHangs,
             boolean probeFails, int lackingSlots, int priority, boolean inZone, boolean replaysLate, Lsn position) {
         /** @param zone the zone to prefer; empty for none */
@@ -275,12 +288,12 @@ public final class Candidates {
             }
             var said = status.get();
             // The target gets all commits before it takes over, so standbys that lag by little count as level.
-            boolean level = purpose == Purpose.UNREACHABLE || SwitchoverTarget.isNear(turn, said);
+            boolean level = purpose == Purpose.UNREACHABLE || isNear(turn, said);
             var counted = new WalReport("", 0, Timeline.NONE, level ? turn.observed.flushed() : said.flushed(), false,
                     false);
-            boolean late = SwitchoverTarget.replaysLate(turn, said);
+            boolean late = Candidates.replaysLate(turn, said);
             return new Rank(node, Quorum.hasLongStalled(turn, node), refuses, counted, false, false,
-                    SwitchoverTarget.lackingSlots(turn, said), said.priority(), inZone && !late, late, said.flushed());
+                    Candidates.lackingSlots(turn, said), said.priority(), inZone && !late, late, said.flushed());
         }
 
         /** @param marginBytes a lead in {@code position} counts only if it is greater than this */

@@ -7,7 +7,9 @@ import pgreplica.cluster.Following;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.WalReport;
+import pgreplica.node.message.Collation;
 import pgreplica.node.message.PeerMessage.Health;
+import pgreplica.node.message.PeerMessage.State;
 import pgreplica.node.state.Turn;
 
 /**
@@ -17,6 +19,28 @@ import pgreplica.node.state.Turn;
 @OnlyReads
 public final class LastResort {
     private LastResort() {}
+
+    /** A part of a node's status. The whole status of this node cannot be used here, since it names the heir. */
+    @OnlyReads
+    record Standing(Phase phase, DataCondition data, boolean endProven, boolean promoting, Health health,
+            boolean barred) {
+        static Standing of(Turn turn, NodeId node) {
+            if (node.equals(turn.self())) {
+                var seen = turn.observed;
+                return new Standing(seen.phase(), OwnData.condition(turn), seen.endOfWalProven() || seen.isPrimary(),
+                        turn.operation.isPromotion(), OwnHealth.of(turn),
+                        isBarred(turn, OwnData.priority(turn), turn.settings.collation()));
+            }
+            var said = turn.peer(node).status().get();
+            return new Standing(said.phase(), said.data(), said.endProven(), said.state() == State.PROMOTING,
+                    said.health(), isBarred(turn, said.priority(), said.collation()));
+        }
+
+        /** Whether the priority or the collations forbid a promotion, whatever WAL the node has. */
+        private static boolean isBarred(Turn turn, int priority, Collation collation) {
+            return priority == 0 || Collations.obstacle(turn, collation).isPresent();
+        }
+    }
 
     public static boolean isNeeded(Turn turn, NodeId node) {
         if (!hasPriorityZero(turn, node) || turn.cluster.lastServing().isEmpty()) return false;
@@ -42,8 +66,8 @@ public final class LastResort {
         boolean needed = false;
         for (var node : reports.keySet()) {
             if (!Membership.answers(turn, node)) continue;
-            var status = OwnStatus.of(turn, node);
-            if (Candidates.isBarred(turn, status)) continue;
+            var status = Standing.of(turn, node);
+            if (status.barred()) continue;
             var report = reports.get(node);
             if (report.isValid() && !Reports.isOutside(turn, node, report) && canReach(turn, report, source))
                 return false;

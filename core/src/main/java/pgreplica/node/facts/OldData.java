@@ -7,7 +7,6 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.Appointment;
-import pgreplica.cluster.ClusterCommand.RecordFork;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.WalReport;
 import pgreplica.node.message.Action;
@@ -19,7 +18,6 @@ import pgreplica.node.message.WalFinding.Summary;
 import pgreplica.node.state.Leaving.HandingOver;
 import pgreplica.node.state.Leaving.Sending;
 import pgreplica.node.state.Turn;
-import pgreplica.raft.Payload;
 
 /** Answers which data is known to be old, and whether that cannot be known (B22). */
 @OnlyReads
@@ -151,17 +149,9 @@ public final class OldData {
     /** Whether the report has all commits of a stopped primary, or is of a later promotion, which outranks it (A2). */
     private static boolean gainsNothingFrom(Turn turn, Appointment primary, WalReport report) {
         return report.timeline().isAfter(primary.timeline())
-                || endOfStopped(turn, primary).filter(end -> includes(turn, report.timeline(), report.end(), end))
+                || Primary.endOfStopped(turn, primary)
+                        .filter(end -> includes(turn, report.timeline(), report.end(), end))
                         .isPresent();
-    }
-
-    /** Where the commits of a primary end for good; empty unless the Raft log still holds its orderly stop. */
-    public static Optional<CommitsEnd> endOfStopped(Turn turn, Appointment primary) {
-        for (var entry : turn.raft.log().entries()) {
-            if (entry.payload() instanceof Payload.Application(RecordFork noted) && noted.isEndOf(primary.timeline()))
-                return Optional.of(new CommitsEnd(noted.timeline(), noted.fork()));
-        }
-        return Optional.empty();
     }
 
     /**

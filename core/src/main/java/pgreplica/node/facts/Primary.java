@@ -5,11 +5,14 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.Appointment;
 import pgreplica.cluster.ChangeCause;
+import pgreplica.cluster.ClusterCommand.RecordFork;
 import pgreplica.cluster.Following;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.message.PeerMessage.CommitsEnd;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.PeerMessage.State;
 import pgreplica.node.state.Turn;
+import pgreplica.raft.Payload;
 
 /** Which node is primary, or was last, and whether the one here may accept writes. */
 @OnlyReads
@@ -74,9 +77,18 @@ public final class Primary {
         if (turn.mandate().isApproved() && Membership.answers(turn, last.node())
                 && turn.peer(last.node()).status().filter(said -> said.priority() == 0).isPresent())
             return ChangeCause.SWITCHOVER;
-        if (OldData.endOfStopped(turn, last).isPresent()) return ChangeCause.STOP;
+        if (endOfStopped(turn, last).isPresent()) return ChangeCause.STOP;
         if (!wasSeen) return ChangeCause.UNKNOWN;
         return last.node().equals(turn.self()) ? ChangeCause.CRASH : ChangeCause.SILENT_HOST;
+    }
+
+    /** Where the commits of a primary end for good; empty unless the Raft log still holds its orderly stop. */
+    public static Optional<CommitsEnd> endOfStopped(Turn turn, Appointment primary) {
+        for (var entry : turn.raft.log().entries()) {
+            if (entry.payload() instanceof Payload.Application(RecordFork noted) && noted.isEndOf(primary.timeline()))
+                return Optional.of(new CommitsEnd(noted.timeline(), noted.fork()));
+        }
+        return Optional.empty();
     }
 
     public static Lsn lastKnownEndOf(Turn turn, Appointment appointment) {

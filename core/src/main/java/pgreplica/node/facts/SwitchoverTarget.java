@@ -4,7 +4,6 @@ import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.node.facts.Candidates.Obstacle;
 import pgreplica.node.facts.Candidates.Purpose;
-import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.PeerMessage.State;
 import pgreplica.node.state.Turn;
@@ -45,15 +44,6 @@ public final class SwitchoverTarget {
         return text.isEmpty() ? "" : text + "; failover(allow_loss => true) does without the WAL that is missing";
     }
 
-    /** Whether the standby has received much more than it has replayed. Its promotion would wait for the rest. */
-    public static boolean replaysLate(Turn turn, NodeStatus status) {
-        return status.flushed().bytesAfter(status.replayed()) > turn.settings.nearBytes();
-    }
-
-    static boolean isNear(Turn turn, NodeStatus status) {
-        return turn.observed.flushed().bytesAfter(status.flushed()) <= turn.settings.nearBytes();
-    }
-
     /** Says how much WAL the standby has received and not replayed, if that delays a promotion; otherwise empty. */
     public static String replayLag(NodeStatus status) {
         long megabytes = status.flushed().bytesAfter(status.replayed()) >> 20;
@@ -63,20 +53,15 @@ public final class SwitchoverTarget {
 
     /** Says how much WAL of the primary here the standby has not received, if that is much. */
     public static Optional<String> unsent(Turn turn, NodeId node) {
-        return turn.peer(node).status().filter(status -> !isNear(turn, status)).map(status -> "it must receive "
-                + (turn.observed.flushed().bytesAfter(status.flushed()) >> 20) + " MB of WAL first");
-    }
-
-    /** How many failover slots of the primary here the standby has no persistent copy of. */
-    static int lackingSlots(Turn turn, NodeStatus status) {
-        // An older release does not say.
-        if (Format.of(status.version()) < Format.SECOND) return 0;
-        return Math.max(0, turn.server.failoverSlots() - status.failoverSlots());
+        return turn.peer(node).status().filter(status -> !Candidates.isNear(turn, status))
+                .map(status -> "it must receive "
+                        + (turn.observed.flushed().bytesAfter(status.flushed()) >> 20) + " MB of WAL first");
     }
 
     /** Says how many failover slots would be lost if the node took over from the primary here; empty if none. */
     public static Optional<String> slotsAtStake(Turn turn, NodeId node) {
-        return turn.peer(node).status().map(status -> lackingSlots(turn, status)).filter(lacking -> lacking > 0)
+        return turn.peer(node).status().map(status -> Candidates.lackingSlots(turn, status))
+                .filter(lacking -> lacking > 0)
                 .map(lacking -> node + " lacks " + lacking + " of the primary's " + turn.server.failoverSlots()
                         + " failover slots");
     }

@@ -9,8 +9,8 @@ import pgreplica.cluster.Following;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.WalReport;
+import pgreplica.node.facts.LastResort.Standing;
 import pgreplica.node.message.PeerMessage.Health;
-import pgreplica.node.message.PeerMessage.State;
 import pgreplica.node.state.Turn;
 
 /** A standby that must not be promoted, and has more WAL than all nodes that may be. {@code WalFetch} gets that WAL. */
@@ -49,9 +49,9 @@ public record WalSource(NodeId node, WalReport report) {
 
     /** A server that is being promoted is left out: it could begin a new timeline at any moment. */
     public static boolean isBarredStandby(Turn turn, NodeId node) {
-        var status = OwnStatus.of(turn, node);
-        return status.phase() == Phase.STANDBY && status.state() != State.PROMOTING
-                && Candidates.isBarred(turn, status) && !LastResort.isNeeded(turn, node);
+        var status = Standing.of(turn, node);
+        return status.phase() == Phase.STANDBY && !status.promoting()
+                && status.barred() && !LastResort.isNeeded(turn, node);
     }
 
     /** Names a standby that has more WAL than all others and whose report is void, as with a full disk, and why. */
@@ -61,7 +61,7 @@ public record WalSource(NodeId node, WalReport report) {
         for (var node : reports.keySet()) {
             var its = reports.get(node);
             if (its.isValid() || !its.endProven() || !Membership.answers(turn, node)) continue;
-            var status = OwnStatus.of(turn, node);
+            var status = Standing.of(turn, node);
             boolean ahead = status.phase() == Phase.STANDBY && status.data() == DataCondition.OURS
                     && !OldData.isOld(turn, its) && !Reports.isOutside(turn, node, its);
             for (var other : reports.values()) ahead &= !other.isValid() || its.compareProgress(other) > 0;
@@ -92,7 +92,7 @@ public record WalSource(NodeId node, WalReport report) {
         if (!turn.peer(node).passesWalBetweenStandbys() || !turn.peer(candidate).passesWalBetweenStandbys())
             return false;
         // A failed trial login counts only if that server knows of a failure itself, such as a smart shutdown.
-        if (Logins.failure(turn, candidate, node).isPresent() && OwnStatus.of(turn, node).health() == Health.FAILED)
+        if (Logins.failure(turn, candidate, node).isPresent() && Standing.of(turn, node).health() == Health.FAILED)
             return false;
         boolean stalled = turn.leadership.hasBegunFetch()
                 && turn.now - turn.leadership.fetch().movedMillis() > turn.settings.syncPatienceMillis();

@@ -3,10 +3,10 @@ package pgreplica.node.handover;
 import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.node.consensus.Requests;
+import pgreplica.node.facts.Candidates;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
-import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.Request;
@@ -47,7 +47,7 @@ public final class Callers {
     }
 
     private static boolean anybodyReplaysLate(Turn turn) {
-        boolean late = SwitchoverTarget.replaysLate(turn, OwnStatus.status(turn));
+        boolean late = Candidates.replaysLate(turn, OwnStatus.status(turn));
         for (var node : turn.peers.keySet())
             late |= Preparation.streams(turn, node) && Preparation.replaysLate(turn, node);
         return late;

@@ -5,8 +5,8 @@ import java.util.List;
 import java.util.Optional;
 import pgreplica.base.Division;
 import pgreplica.base.NodeId;
+import pgreplica.node.facts.Candidates;
 import pgreplica.node.facts.Quorum;
-import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.facts.Texts;
 import pgreplica.node.leader.RequiredWalChange;
 import pgreplica.node.message.Action;
@@ -199,6 +199,6 @@ public final class Preparation {
     }
 
     static boolean replaysLate(Turn turn, NodeId node) {
-        return turn.peer(node).status().filter(status -> SwitchoverTarget.replaysLate(turn, status)).isPresent();
+        return turn.peer(node).status().filter(status -> Candidates.replaysLate(turn, status)).isPresent();
     }
 }

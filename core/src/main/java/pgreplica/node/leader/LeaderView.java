@@ -311,7 +311,7 @@ public final class LeaderView implements View {
 
     /** A node that has restarted knows only what it recalls, or what others have told it. */
     private Lsn knownEndOf(Appointment primary) {
-        var heard = OldData.endOfStopped(turn, primary).orElse(turn.server.commits());
+        var heard = Primary.endOfStopped(turn, primary).orElse(turn.server.commits());
         var end = Primary.lastKnownEndOf(turn, primary);
         return heard.timeline().equals(primary.timeline()) ? end.max(heard.end()) : end;
     }
@@ -335,7 +335,7 @@ public final class LeaderView implements View {
      */
     boolean isLossKnown() {
         var primary = Primary.last(turn);
-        if (primary.isEmpty() || OldData.endOfStopped(turn, primary.get()).isPresent()) return true;
+        if (primary.isEmpty() || Primary.endOfStopped(turn, primary.get()).isPresent()) return true;
         var node = primary.get().node();
         boolean followed = OldData.isFollowerHeard(turn, primary.get().timeline());
         var end = followed ? knownEndOf(primary.get()) : Primary.lastKnownEndOf(turn, primary.get());

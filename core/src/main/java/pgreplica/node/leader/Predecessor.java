@@ -1,6 +1,5 @@
 package pgreplica.node.leader;
 
-import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.Primary;
@@ -16,7 +15,7 @@ final class Predecessor {
     static boolean hasToldItsEnd(Turn turn) {
         if (turn.cluster.lastServing().isEmpty()) return true;
         var last = turn.cluster.lastServing().get();
-        if (last.node().equals(turn.self()) || OldData.endOfStopped(turn, last).isPresent()) return true;
+        if (last.node().equals(turn.self()) || Primary.endOfStopped(turn, last).isPresent()) return true;
         var report = Reports.of(turn).get(last.node());
         if (report == null || !report.endProven() || !report.timeline().equals(last.timeline())) return false;
         // A primary that handed over may have written more behind its closed fence, but acknowledged none of it.
