@@ -22,6 +22,7 @@ final class VerbMessages {
     static final int REPLY = 5;
     /** In place of the id of a request, where no reply is wanted. The ids of questions about WAL are negative, too. */
     private static final long NO_ID = Long.MIN_VALUE;
+    /** Nodes of all releases recognize a granted handover by these words. */
     private static final String HANDED = "leadership is handed to ";
 
     private VerbMessages() {}

@@ -45,7 +45,7 @@ final class OperatorCommands {
             accept(turn, requestId, request);
         } else if (turn.leaderNode().isEmpty()) {
             Requests.reply(turn, requestId, false,
-                    Membership.whyNoLeader(turn) + ", so nobody can " + asked.name() + "; see pg_replica.check()");
+                    Membership.whyNoLeader(turn) + ", so no node can carry out the request; see pg_replica.check()");
         } else {
             Requests.keep(turn, requestId, request.passedOn());
             turn.send(turn.leaderNode().get(), new PeerMessage.ForwardedRequest(requestId, asked));
@@ -229,8 +229,8 @@ final class OperatorCommands {
 
     private static String lateness(Turn turn, Waiting request) {
         if (request.granted()) {
-            return "leadership was handed to " + request.target().get()
-                    + ", but it takes no writes; see pg_replica.members()";
+            return "the primary has made way for " + request.target().get()
+                    + ", which accepts no writes yet; see pg_replica.members()";
         }
         return turn.raft.isLeader() ? request.asked().name() + " has begun and takes longer; see pg_replica.members()"
                 : "no answer from the leader in time; the request may still take effect, see pg_replica.status()";

@@ -48,7 +48,8 @@ class OperatorsTest {
         for (var target : List.of("n3", "n2", "n1")) {
             // For the last one n2 is the primary itself, and cannot wait.
             String answer = target.equals("n1")
-                    ? "leadership is handed to n1, which becomes primary in a moment; n2 restarts as a standby"
+                    ? "switchover accepted: n1 becomes the primary in a moment; n2 restarts as a standby, which ends "
+                            + "its sessions"
                     : "node " + target + " is primary";
             assertThat(ask("n2", "switchover", target)).isEqualTo(new Action.Reply(7, true, answer));
             assertThat(cluster.open()).contains(new NodeId(target));
@@ -81,8 +82,8 @@ class OperatorsTest {
         cluster.give("n1", request(2, "switchover", "n3"));
         cluster.run(2000);
         assertThat(cluster.done).extracting(SmallCluster.Done::action).contains(
-                new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS),
-                new Action.Reply(2, false, "leadership is handed to n2 already; ask again when it is primary"));
+                new Action.Reply(1, true, "switchover accepted: n2" + WordsTest.N1_RESTARTS),
+                new Action.Reply(2, false, "a switchover to n2 runs; ask again when it has ended"));
     }
 
     /** P4: the named node gets everything as any other would, unless the operator does without. */

@@ -283,7 +283,7 @@ class QuorumRulesTest {
         cluster.member("n1").end = more;
         cluster.run(3000);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
+                .contains(new Action.Reply(1, true, "switchover accepted: n2" + WordsTest.N1_RESTARTS));
         assertThat(cluster.log).anyMatch(line -> line.contains("[term 2 node n2] rule 85"));
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(new NodeId("n3"));
     }
@@ -313,7 +313,7 @@ class QuorumRulesTest {
         cluster.give("n2", request(1, "failover"));
         cluster.run(1500);
         assertThat(cluster.last("n2", Action.Reply.class).orElseThrow().text())
-                .startsWith("no primary serves on the leader, so there is nothing to hand over");
+                .startsWith("no primary serves on the leader, so there is no switchover to make");
         cluster.give("n2", request(2, "failover", "allow_loss"));
         cluster.run(6000);
         assertThat(cluster.last("n2", Action.Reply.class)).as(() -> String.join("\n", cluster.log))

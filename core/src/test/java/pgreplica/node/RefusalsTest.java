@@ -71,13 +71,13 @@ class RefusalsTest {
         cluster.run(1000);
         cluster.kill("n1");
         cluster.run(3000);
-        String none = "no primary serves on the leader, so there is nothing to ";
-        assertThat(refusal(leader().get(), turn -> {}, "reinit", "n2")).contains(none + "copy");
+        String none = "no primary serves on the leader, so there is ";
+        assertThat(refusal(leader().get(), turn -> {}, "reinit", "n2")).contains(none + "nothing to copy");
         assertThat(refusal(leader().get(), turn -> {}, "failover")).isEqualTo(none
-                + "hand over; see pg_replica.status(); failover is paused, and pg_replica.resume() lets another node "
-                + "take over");
+                + "no switchover to make; see pg_replica.status(); failover is paused, and pg_replica.resume() lets "
+                + "another node take over");
         assertThat(refusal(leader().get(), RefusalsTest::resumed, "failover"))
-                .isEqualTo(none + "hand over; see pg_replica.status()");
+                .isEqualTo(none + "no switchover to make; see pg_replica.status()");
     }
 
     private static void resumed(Turn turn) {
@@ -148,8 +148,8 @@ class RefusalsTest {
         cluster.give("n1", request(8, "reinit", "n9"));
         cluster.give("n1", request(7, "failover"));
         cluster.run(2000);
-        assertThat(reply("n1", 7).text()).startsWith("leadership is handed to ");
-        assertThat(reply("n1", 8).text()).doesNotContain("leadership is handed to ");
+        assertThat(reply("n1", 7).text()).startsWith("switchover accepted: ");
+        assertThat(reply("n1", 8).text()).doesNotContain("switchover accepted: ");
     }
 
     @Test

@@ -50,9 +50,9 @@ class RequestsTest {
         allow("n2");
         cluster.run(1500);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
+                .contains(new Action.Reply(1, true, "switchover accepted: n2" + WordsTest.N1_RESTARTS));
         assertThat(cluster.open()).contains(new NodeId("n2"));
-        assertThat(cluster.log).anyMatch(line -> line.endsWith("failover on request: handing over to n2"));
+        assertThat(cluster.log).anyMatch(line -> line.endsWith("failover on request: switching over to n2"));
     }
 
     @Test
@@ -140,7 +140,7 @@ class RequestsTest {
         cluster.loses = (from, send) -> true;
         cluster.run(2500);
         assertThat(ask("n2", "failover")).isEqualTo(new Action.Reply(7, false,
-                "no majority of the cluster answers: n1, n3 are unreachable, so nobody can failover; "
+                "no majority of the cluster answers: n1, n3 are unreachable, so no node can carry out the request; "
                         + "see pg_replica.check()"));
     }
 
@@ -173,13 +173,13 @@ class RequestsTest {
         cluster.give("n1", request(1, "failover"));
         assertThat(cluster.last("n1", Action.SetLease.class).orElseThrow())
                 .satisfies(lease -> assertThat(lease.untilMillis()).isZero())
-                .satisfies(lease -> assertThat(lease.why()).isEqualTo("the primary is handing over to n2"));
+                .satisfies(lease -> assertThat(lease.why()).isEqualTo("the primary is switching over to n2"));
         cluster.run(900);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.member("n2").confirms = flushed -> flushed;
         cluster.run(50);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
+                .contains(new Action.Reply(1, true, "switchover accepted: n2" + WordsTest.N1_RESTARTS));
     }
 
     /**
@@ -195,7 +195,7 @@ class RequestsTest {
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.give("n1", cluster.member("n1").look());
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
+                .contains(new Action.Reply(1, true, "switchover accepted: n2" + WordsTest.N1_RESTARTS));
     }
 
     /** P4: nor does a look at the fence that was closed for an earlier request. */
@@ -211,7 +211,7 @@ class RequestsTest {
         assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().requestId()).isEqualTo(1);
         cluster.run(10);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(2, true, "leadership is handed to n3" + WordsTest.N1_RESTARTS));
+                .contains(new Action.Reply(2, true, "switchover accepted: n3" + WordsTest.N1_RESTARTS));
     }
 
     /** P4: a commit that no session waits for (synchronous_commit = off) was acknowledged before it is flushed. */
@@ -233,7 +233,7 @@ class RequestsTest {
         cluster.member("n2").confirms = flushed -> flushed;
         cluster.run(10);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
+                .contains(new Action.Reply(1, true, "switchover accepted: n2" + WordsTest.N1_RESTARTS));
     }
 
     /** Later WAL was acknowledged to nobody, so it costs at most a rewind; but mostly the target has it in a moment. */
@@ -252,7 +252,7 @@ class RequestsTest {
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.run(20);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
+                .contains(new Action.Reply(1, true, "switchover accepted: n2" + WordsTest.N1_RESTARTS));
     }
 
     @Test
@@ -263,7 +263,7 @@ class RequestsTest {
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.run(10);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
+                .contains(new Action.Reply(1, true, "switchover accepted: n2" + WordsTest.N1_RESTARTS));
     }
 
     private void onAFailingDisk(long unflushedBytes) {
@@ -283,7 +283,7 @@ class RequestsTest {
     void aDiskThatTakesNoWritesIsNotAskedTo() {
         onAFailingDisk(0);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
+                .contains(new Action.Reply(1, true, "switchover accepted: n2" + WordsTest.N1_RESTARTS));
     }
 
     /** P4: no node will get WAL that is not on the disk, so it is not waited for; but it may have been acknowledged. */
@@ -291,7 +291,7 @@ class RequestsTest {
     void theAnswerWarnsOfWalThatAFailingDiskKeepsBack() {
         onAFailingDisk(700);
         assertThat(cluster.last("n1", Action.Reply.class)).contains(new Action.Reply(1, false,
-                "leadership is handed to n2, which may lack acknowledged commits: what ails this primary, or another "
+                "n2 becomes the primary, and may lack acknowledged commits: what ails this primary, or another "
                         + "request, wants that at once"));
     }
 
@@ -325,7 +325,7 @@ class RequestsTest {
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.run(200);
         assertThat(cluster.last("n1", Action.Reply.class))
-                .contains(new Action.Reply(1, true, "leadership is handed to n2" + WordsTest.N1_RESTARTS));
+                .contains(new Action.Reply(1, true, "switchover accepted: n2" + WordsTest.N1_RESTARTS));
     }
 
     /** P4: a second request without allow_loss is told that the handover went on without waiting for all WAL. */
@@ -337,7 +337,7 @@ class RequestsTest {
         cluster.give("n1", request(2, "failover"));
         cluster.run(500);
         assertThat(cluster.last("n1", Action.Reply.class)).contains(new Action.Reply(2, false,
-                "leadership is handed to n2, which may lack acknowledged commits: what ails this primary, or another "
+                "n2 becomes the primary, and may lack acknowledged commits: what ails this primary, or another "
                         + "request, wants that at once"));
     }
 
@@ -383,7 +383,7 @@ class RequestsTest {
         assertThat(cluster.open()).as("writes are refused for it").isEmpty();
         cluster.run(3000);
         assertThat(cluster.open()).contains(new NodeId("n1"));
-        assertThat(cluster.log).anyMatch(line -> line.endsWith("handing over given up: n2 does not take leadership"));
+        assertThat(cluster.log).anyMatch(line -> line.endsWith("switchover abandoned: n2 does not take leadership"));
     }
 
     /** The request's entry would not get into the log, and nobody would say so. */
@@ -417,7 +417,7 @@ class RequestsTest {
                 .satisfies(reply -> assertThat(reply.ok()).isFalse())
                 .satisfies(reply -> assertThat(reply.text())
                         .isEqualTo("n9 is no voter any more; the primary goes on. Try again"));
-        assertThat(cluster.log).anyMatch(line -> line.endsWith("handing over given up: n9 is no voter any more"));
+        assertThat(cluster.log).anyMatch(line -> line.endsWith("switchover abandoned: n9 is no voter any more"));
         assertThat(cluster.open()).contains(new NodeId("n1"));
     }
 

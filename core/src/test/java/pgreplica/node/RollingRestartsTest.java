@@ -29,11 +29,11 @@ class RollingRestartsTest {
         for (var name : List.of("n1", "n2", "n3")) cluster.change(name, "shared_buffers");
         cluster.run(1000);
         assertThat(ask("n1", "dry_run"))
-                .isEqualTo("n2, n3 restart one after the other, then n1 hands over and restarts");
+                .isEqualTo("n2, n3 restart one after the other, then n1 switches over and restarts");
         assertThat(cluster.last("n2", Action.Restart.class)).as("a plan changes nothing").isEmpty();
 
         var answer = ask("n1");
-        assertThat(answer).startsWith("leadership is handed to ").endsWith(", and n1 restarts");
+        assertThat(answer).startsWith("switchover accepted: ").endsWith(", and n1 restarts");
         cluster.run(5000);
         assertThat(restarted()).as(() -> String.join("\n", cluster.log)).containsExactly("n2", "n3", "n1");
         assertThat(cluster.open()).isPresent().isNotEqualTo(Optional.of(new NodeId("n1")));

@@ -32,7 +32,7 @@ class StalledStandbyTest {
 
     private void assertHandedStraightTo(String node) {
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(new NodeId(node));
-        assertThat(cluster.log).noneMatch(line -> line.contains("given up") || line.contains("handing leadership"));
+        assertThat(cluster.log).noneMatch(line -> line.contains("abandoned") || line.contains("handing leadership"));
     }
 
     private void assertRefusedWhileWritesGoOn(String... words) {

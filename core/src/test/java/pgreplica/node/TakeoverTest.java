@@ -45,7 +45,7 @@ class TakeoverTest {
         cluster.run(2000);
         assertThat(dryRun("n2", "n3")).isEqualTo("n3 cannot take over: it is not reachable");
         assertThat(cluster.open()).contains(new NodeId("n1"));
-        assertThat(cluster.log).noneMatch(line -> line.contains("handing"));
+        assertThat(cluster.log).noneMatch(line -> line.contains("handing") || line.contains("switching over"));
     }
 
     private String dryRun(String asked, String of) {

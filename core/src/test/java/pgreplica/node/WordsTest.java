@@ -15,7 +15,8 @@ import pgreplica.node.message.Event;
 /** When something is wrong, members(), check() and the answers to requests say what, and what to do. Guards P11. */
 class WordsTest {
     /** How n1 ends its answer to a client of its own when it hands over. */
-    static final String N1_RESTARTS = ", which becomes primary in a moment; n1 restarts as a standby";
+    static final String N1_RESTARTS = " becomes the primary in a moment; n1 restarts as a standby, which ends its "
+            + "sessions";
     private static final NodeId N2 = new NodeId("n2");
     private static final NodeId N3 = new NodeId("n3");
     private static final String ADD_NODE = "pg_replica.add_node('n3')";
@@ -181,6 +182,6 @@ class WordsTest {
         ask("n3", "switchover", "n2");
         cluster.run(9000);
         assertThat(reply("n3")).contains(new Action.Reply(7, false,
-                "leadership was handed to n2, but it takes no writes; see pg_replica.members()"));
+                "the primary has made way for n2, which accepts no writes yet; see pg_replica.members()"));
     }
 }

@@ -16,7 +16,7 @@ final class Answers {
     private static final long PREPARATION_MILLIS = 15_000;
     private static final long RESTARTS_MILLIS = 700_000;
     private static final List<String> HANDOVERS = List.of("failover", "switchover", "follow_cluster", "restart");
-    private static final String HANDED = "leadership is handed to ";
+    private static final String ACCEPTED = "switchover accepted: ";
 
     private record Question(Host host, int life, long id) {}
 
@@ -75,11 +75,11 @@ final class Answers {
         if (ok && answered.verb.equals("resume")) host.world.history.resumed();
         // Passed on by another node the answer may come late, when this one is primary again.
         boolean handsOver = text.contains(" " + host.id + " restarts");
-        boolean handedOver = ok && handsOver && text.startsWith(HANDED);
+        boolean handedOver = ok && handsOver && text.startsWith(ACCEPTED);
         // A request that comes while a handover with allowed loss runs gets the answer of that handover.
         if (handedOver && !answered.lossAllowed && host.world.nowMillis > lossAllowedMillis + LATEST_MILLIS) {
             host.world.promises
-                    .hasEverything(host.world.host(new NodeId(text.substring(HANDED.length()).split(",")[0])), host);
+                    .hasEverything(host.world.host(new NodeId(text.substring(ACCEPTED.length()).split(" ")[0])), host);
         }
         if (handedOver && host.postgres.isOpen()) {
             throw new Promises.Broken("A6: " + host.id + " says \"" + text + "\" and takes writes");

@@ -75,7 +75,7 @@ class ProbesTest {
         it.pass(8000);
         it.primary.load.isIdle = true;
         it.pass(20_000);
-        assertThat(it.trace).doesNotContain("handing over");
+        assertThat(it.trace).doesNotContain("handing over", "switching over");
     }
 
     /** Once a standby streams again, it soon has all commits, while the failed trials of the port are still known. */
@@ -87,7 +87,7 @@ class ProbesTest {
         it.primary.load.isUnreachable = false;
         it.pass(10_000);
         assertThat(it.standbys).allMatch(host -> host.postgres.isStreaming());
-        assertThat(it.trace).doesNotContain("handing over");
+        assertThat(it.trace).doesNotContain("handing over", "switching over");
     }
 
     /** The target has replaced the primary in the sync set, which must be undone before the next commit. */

@@ -198,7 +198,7 @@ class FailedProbesTest {
             standbys.forEach(Quorums::endReceiving);
             primary.awaitLog("a trial login failed", mark, LIMIT);
             Await.staysTrue("it stays beyond the patience of rule 28", Duration.ofSeconds(15),
-                    () -> !primary.logSince(mark).contains("handing"), cluster::describe);
+                    () -> !primary.logSince(mark).matches("(?s).*(handing|switching over).*"), cluster::describe);
         }
     }
 

@@ -50,7 +50,7 @@ class HealthCheckTest {
             var promoted = cluster.awaitPrimaryOtherThan(former);
             assertThat(former.logSince(mark)).contains("the application is not served well")
                     .contains("does not pass: its exit status was 1").contains("asks for a failover")
-                    .contains("handing over to " + promoted);
+                    .contains("switching over to " + promoted);
             former.awaitStreaming(LIMIT);
             cluster.awaitWhole();
             assertThat(former.logSince(mark)).as("it had nothing that the new primary had not")
@@ -89,7 +89,7 @@ class HealthCheckTest {
     /** How often a primary gave up its place. An election on a busy machine, for want of heartbeats, does not count. */
     private static long handovers(Cluster cluster) {
         return cluster.nodes().stream().flatMap(node -> node.log().lines())
-                .filter(line -> line.contains("writes are refused here: the primary is handing over to ")).count();
+                .filter(line -> line.contains("writes are refused here: the primary is switching over to ")).count();
     }
 
     /** A health check that never ends is not waited for either. */

@@ -316,8 +316,8 @@ class MigrationTest extends OnMachines {
         var db1 = machines.getFirst();
         asRoot(db1, "systemctl restart postgresql@15-main");
         awaitRows(client, 20);
-        assertThat(asRoot(db1, "cat /var/log/postgresql/*")).contains("the server is told to stop: handing over",
-                "shutting Postgres down, so that its WAL ends where the next primary takes over");
+        assertThat(asRoot(db1, "cat /var/log/postgresql/*")).contains("the server is told to stop: switching over",
+                "shutting PostgreSQL down, so that its WAL ends where the next primary takes over");
         awaitOutput(db1, "psql -XAtc \"select pg_replica.switchover('db1')\"");
         Await.condition("two standbys stream", LIMIT, () -> isWhole(db1), this::logs);
     }

@@ -44,11 +44,11 @@ class PendingRestartTest {
             cluster.nodes().forEach(node -> set(node, "set shared_buffers = '17MB'"));
             awaitPending(cluster, primary, "shared_buffers", 3);
             var plan = standbys.getFirst() + ", " + standbys.getLast() + " restart one after the other, then " + primary
-                    + " hands over and restarts";
+                    + " switches over and restarts";
             assertThat(primary.sql("select pg_replica.restart(dry_run => true)").single()).isEqualTo(plan);
 
             var writer = cluster.startWriter().awaitRows(50);
-            assertThat(restart(primary)).startsWith("leadership is handed to ")
+            assertThat(restart(primary)).startsWith("switchover accepted: ")
                     .endsWith(", and " + primary + " restarts");
             var next = cluster.awaitPrimaryOtherThan(primary);
             cluster.awaitWhole();

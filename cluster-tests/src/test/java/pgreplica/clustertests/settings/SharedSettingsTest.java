@@ -74,7 +74,7 @@ public class SharedSettingsTest {
                     .hasSize(cluster.nodes().size()).allMatch(it -> it.contains("waits for"));
             assertThat(primary.sql("select pg_replica.restart(dry_run => true)").single())
                     .contains(cluster.nodes().size() > 2 ? "restart one after the other" : third + " restarts",
-                            "hands over");
+                            "switches over");
 
             // The files keep what a dropped extension has put there.
             primary.sql("drop extension pg_replica; create extension pg_replica");

@@ -129,7 +129,7 @@ class DrainTest {
     private static CompletableFuture<Void> handOver(Node primary) {
         long mark = primary.logMark();
         var request = CompletableFuture.runAsync(() -> primary.sql("postgres", "select pg_replica.failover()", LIMIT));
-        primary.awaitLog("handing over to", mark, LIMIT);
+        primary.awaitLog("switching over to", mark, LIMIT);
         return request;
     }
 

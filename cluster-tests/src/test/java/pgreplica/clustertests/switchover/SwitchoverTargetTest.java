@@ -73,7 +73,7 @@ class SwitchoverTargetTest {
             long mark = primary.logMark();
             assertThatThrownBy(() -> primary.sql("select pg_replica.switchover('" + stalled + "')"))
                     .hasMessageContaining("its stream has stalled");
-            assertThat(primary.logSince(mark)).doesNotContain("handing over");
+            assertThat(primary.logSince(mark)).doesNotContain("switching over");
             awaitShown(primary, stalled, "not can_take_over");
 
             primary.sql("select pg_replica.failover()");
@@ -96,7 +96,7 @@ class SwitchoverTargetTest {
             assertThatThrownBy(
                     () -> primary.sql("postgres", "select pg_replica.switchover('" + late + "')", LIMIT))
                     .hasMessageContainingAll("does not catch up", "the primary goes on");
-            assertThat(primary.logSince(mark)).doesNotContain("the primary is handing over");
+            assertThat(primary.logSince(mark)).doesNotContain("the primary is switching over");
 
             late.thaw();
             Checks.switchOver(primary, late);

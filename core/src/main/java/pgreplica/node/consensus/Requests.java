@@ -44,7 +44,7 @@ public final class Requests {
         var request = turn.requests.get(requestId);
         boolean waits = request != null && request.origin().isEmpty() && request.handsOver();
         if (waits) keep(turn, requestId, request.awaiting(heir));
-        else answered(turn, requestId, true, handedTo(heir));
+        else answered(turn, requestId, true, accepted(heir));
     }
 
     /** Answers a request for a handover that another node passed on. */
@@ -53,8 +53,9 @@ public final class Requests {
         turn.send(request.origin().get(), new PeerMessage.HandoverGranted(request.id(), heir));
     }
 
-    public static String handedTo(NodeId heir) {
-        return "leadership is handed to " + heir;
+    /** How the answer to a successful request begins if its client cannot wait for the next primary. */
+    public static String accepted(NodeId heir) {
+        return "switchover accepted: " + heir + " becomes the primary";
     }
 
     private static Waiting take(Turn turn, long key) {

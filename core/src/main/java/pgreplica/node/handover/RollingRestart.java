@@ -100,7 +100,8 @@ public final class RollingRestart {
         boolean primary = standbys.remove(turn.self());
         String first = standbys.isEmpty() ? ""
                 : Texts.list(standbys) + (standbys.size() == 1 ? " restarts" : " restart one after the other");
-        return !primary ? first : (first.isEmpty() ? "" : first + ", then ") + turn.self() + " hands over and restarts";
+        return !primary ? first
+                : (first.isEmpty() ? "" : first + ", then ") + turn.self() + " switches over and restarts";
     }
 
     /** Why the node cannot be restarted now; empty if it can. */
@@ -220,14 +221,14 @@ public final class RollingRestart {
         if (!Stages.mayBegin(turn)) return;
         var target = SwitchoverTarget.best(turn);
         if (round.toldMillis() > 0) {
-            end(turn, false, turn.self() + " could not hand over");
+            end(turn, false, turn.self() + " could not switch over");
         } else if (target.isPresent()) {
             for (var key : turn.requests.keySet()) {
                 var request = turn.requests.get(key);
                 if (isBegun(request)) Requests.keep(turn, key, request.handingOver(turn.now));
             }
             turn.restarts = turn.restarts.with(Optional.of(round.told(turn.now, 0)));
-            turn.log("restart on request: handing over to " + target.get());
+            turn.log("restart on request: switching over to " + target.get());
             Preparation.begin(turn, Cause.RESTART, target.get());
         } else if (isOverdue(turn, round)) {
             end(turn, false, turn.self() + " " + obstacle(turn, turn.self()).orElse(""));

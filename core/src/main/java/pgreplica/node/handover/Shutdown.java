@@ -25,7 +25,7 @@ public final class Shutdown {
 
     /** @param receiver the name under which the target streams */
     static void begin(Turn turn, String receiver) {
-        turn.log("shutting Postgres down, so that its WAL ends where the next primary takes over");
+        turn.log("shutting PostgreSQL down, so that its WAL ends where the next primary takes over");
         Stages.getOn(turn, turn.handover().get(), new ShuttingDown());
         turn.act(new Action.ShutDown(receiver));
         var target = turn.handover().get().target();

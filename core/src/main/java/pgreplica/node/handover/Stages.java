@@ -69,7 +69,7 @@ public final class Stages {
 
     /** Gives the handover up, and tells those who have asked for it. */
     static void stay(Turn turn, String why, String otherwise) {
-        turn.log("handing over given up: " + why);
+        turn.log("switchover abandoned: " + why);
         boolean changesSite = goesToOtherSite(turn);
         giveUp(turn);
         Requests.answerAll(turn, it -> it.handsOver() || changesSite && it.asked() instanceof Request.FollowCluster,

@@ -46,7 +46,7 @@ public final class Stop {
             Stages.moveStop(turn, new StopWaiting(waiting.sinceMillis(), true));
             if (turn.leaving instanceof HandingOver) return;
             var target = SwitchoverTarget.best(turn).get();
-            turn.log("the server is told to stop: handing over to " + target);
+            turn.log("the server is told to stop: switching over to " + target);
             Preparation.begin(turn, Cause.STOP, target);
         }
     }

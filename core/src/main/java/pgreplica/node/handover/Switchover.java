@@ -56,7 +56,7 @@ public final class Switchover {
         var obstacle = obstacle(turn, request);
         if (obstacle.isPresent()) return obstacle;
         var target = anybody ? SwitchoverTarget.best(turn) : request.target();
-        turn.log(request.asked().name() + " on request: handing over to " + target.get());
+        turn.log(request.asked().name() + " on request: switching over to " + target.get());
         // A primary that fails its health check may not be able to end its transactions.
         if (request.isAutomatic()) beginAtOnce(turn, target.get());
         else Preparation.begin(turn, Cause.REQUEST, target.get());
@@ -73,7 +73,7 @@ public final class Switchover {
         if (turn.settings.priority() > 0 || Primary.obstacleToWrites(turn) != Primary.Obstacle.PRIORITY_ZERO) return;
         var target = SwitchoverTarget.best(turn);
         if (target.isEmpty() || !Stages.mayBegin(turn) || turn.syncing.target().isPresent()) return;
-        turn.log("the priority here is 0: handing over to " + target.get());
+        turn.log("the priority here is 0: switching over to " + target.get());
         Preparation.begin(turn, Cause.REQUEST, target.get());
     }
 
@@ -84,7 +84,7 @@ public final class Switchover {
         if (!Stages.mayBegin(turn)) return Optional.of(turn.self() + " shuts down");
         if (!Primary.servesHere(turn)) {
             return Optional
-                    .of("no primary serves on the leader, so there is nothing to hand over; see pg_replica.status()"
+                    .of("no primary serves on the leader, so there is no switchover to make; see pg_replica.status()"
                             + (turn.cluster.paused()
                                     ? "; failover is paused, and pg_replica.resume() lets another node take over"
                                     : ""));
@@ -93,12 +93,13 @@ public final class Switchover {
         if (wouldStayDown(turn, request)) {
             return Optional.of(
                     turn.self() + " would not come back as a standby: " + turn.restarts.server(turn.self()).obstacle()
-                            + "; fix that, or stop the server, which hands over as well");
+                            + "; fix that, or stop the server, which switches over as well");
         }
         if (request.asked() instanceof Request.Failover) {
             return SwitchoverTarget.best(turn).isPresent() ? Optional.empty()
                     : Optional.of("no standby can take over: none streams from the primary and may be primary"
-                            + SwitchoverTarget.stalled(turn) + Collations.heldBack(turn));
+                            + SwitchoverTarget.stalled(turn) + Collations.heldBack(turn)
+                            + "; pg_replica.check() on each standby says what to repair, such as a closed port here");
         }
         return cannotTakeOver(turn, request.target().get());
     }
@@ -127,7 +128,7 @@ public final class Switchover {
         if (obstacle.isEmpty()) return;
         var next = SwitchoverTarget.best(turn);
         if (prepares && next.isPresent() && !isNamed(turn, target)) {
-            turn.log(obstacle.get() + "; handing over to " + next.get());
+            turn.log(obstacle.get() + "; switching over to " + next.get());
             Stages.enter(turn, handover.to(next.get(), handover.stopWaits() ? handover.sinceMillis() : turn.now));
             LoginTrial.begin(turn, next.get());
         } else if (!handover.stopWaits()) {
@@ -254,7 +255,7 @@ public final class Switchover {
             var request = turn.requests.get(key);
             if (!request.handsOver()) continue;
             if (request.target().isPresent() && !request.target().get().equals(target)) {
-                Requests.answer(turn, key, false, Requests.handedTo(target) + " already; ask again when it is primary");
+                Requests.answer(turn, key, false, "a switchover to " + target + " runs; ask again when it has ended");
                 continue;
             }
             boolean heeded = request.refusal().isEmpty() && !keptBack;
@@ -262,7 +263,7 @@ public final class Switchover {
             if (ok) {
                 grant(turn, key, target);
             } else {
-                Requests.answer(turn, key, false, Requests.handedTo(target) + ", which may lack acknowledged commits: "
+                Requests.answer(turn, key, false, target + " becomes the primary, and may lack acknowledged commits: "
                         + "what ails this primary, or another request, wants that at once");
             }
         }
@@ -271,12 +272,12 @@ public final class Switchover {
     /** A client of this server cannot wait for the new primary, because the restart here ends its session. */
     private static void grant(Turn turn, long key, NodeId target) {
         if (turn.restarts.isTurnOf(turn.self())) {
-            Requests.answer(turn, key, true, Requests.handedTo(target) + ", and " + turn.self() + " restarts");
+            Requests.answer(turn, key, true, Requests.accepted(target) + ", and " + turn.self() + " restarts");
         } else if (turn.requests.get(key).origin().isPresent()) {
             Requests.grant(turn, key, target);
         } else {
-            Requests.answer(turn, key, true, Requests.handedTo(target) + ", which becomes primary in a moment; "
-                    + turn.self() + " restarts as a standby");
+            Requests.answer(turn, key, true, Requests.accepted(target) + " in a moment; "
+                    + turn.self() + " restarts as a standby, which ends its sessions");
         }
     }
 

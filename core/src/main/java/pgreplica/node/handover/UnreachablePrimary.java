@@ -35,7 +35,8 @@ final class UnreachablePrimary {
         }
         var best = Candidates.first(turn, Purpose.UNREACHABLE);
         if (best.isEmpty()) return;
-        turn.log("no node reaches the PostgreSQL port here; handing over to " + best.get() + ", which has all commits");
+        turn.log("no node reaches the PostgreSQL port here; switching over to " + best.get()
+                + ", which has all commits");
         Stages.begin(turn, Cause.UNREACHABLE, best.get(), Sending.holding(0));
     }
 

@@ -116,7 +116,7 @@ public final class HandoverBench {
     /** Divides the pause by the logs of both primaries. Before release 1.3.0 there is no shutdown in it. */
     private static void profile(String former, String next, BiConsumer<String, Double> note) {
         var closed = lastLogged(former, "writes are refused here");
-        var shutdown = lastLogged(former, "shutting Postgres down")
+        var shutdown = lastLogged(former, " down, so that its WAL ends")
                 .flatMap(_ -> lastLogged(former, "received fast shutdown request"));
         var elected = lastLogged(next, " is appointed primary");
         var opened = lastLogged(next, "writes are accepted here");
