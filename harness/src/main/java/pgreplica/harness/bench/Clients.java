@@ -28,6 +28,7 @@ final class Clients implements AutoCloseable {
     private final List<Session> sessions = new ArrayList<>();
     private final ExecutorService threads;
 
+    /** A statement of several lines takes a round trip for each line, and counts once. */
     Clients(Node server, int count, Function<Random, String> statement) {
         this.statement = statement;
         threads = Executors.newFixedThreadPool(count);
@@ -69,7 +70,7 @@ final class Clients implements AutoCloseable {
         var random = new Random();
         int statements = 0;
         do {
-            session.query(statement.apply(random), LIMIT);
+            for (var roundTrip : statement.apply(random).split("\n")) session.query(roundTrip, LIMIT);
             statements++;
         } while (System.nanoTime() < deadline);
         return statements;

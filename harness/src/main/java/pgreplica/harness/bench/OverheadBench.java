@@ -1,7 +1,9 @@
 package pgreplica.harness.bench;
 
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Random;
 
 import pgreplica.harness.Cluster;
@@ -18,14 +20,17 @@ public final class OverheadBench {
     /**
      * With {@code control} neither server has the extension, which shows how much the method itself strays.
      *
-     * @param pairs of turns, at each start of both servers
-     * @param scale pgbench's; sessions are new at each pair, and they soon have touched all pages only of a small table
+     * @param pairs  of turns, at each start of both servers
+     * @param scale  pgbench's; sessions are new at each pair, and they soon have touched all pages only of a small
+     *               table
+     * @param beside the folder {@code build} of another release, which the second server then has as its extension
      */
-    public static Report run(int starts, int pairs, int scale, boolean control, String version) {
-        var sides = new SideBySide(List.of(control ? "control" : "with the extension", "without"), pairs);
+    public static Report run(int starts, int pairs, int scale, boolean control, Optional<Path> beside, String version) {
+        var sides = new SideBySide(List.of(control ? "control" : "with the extension",
+                beside.isPresent() ? "the other release" : "without"), pairs);
         for (int start = 1; start <= starts; start++) {
             System.err.println("== start " + start + " of " + starts);
-            compare(sides, scale, control, version);
+            compare(sides, scale, control, beside, version);
         }
         var report = new Report("overhead", version);
         report.condition("load", "tables of pgbench, scale " + scale + ", " + SideBySide.conditions(starts));
@@ -33,10 +38,12 @@ public final class OverheadBench {
         return report;
     }
 
-    private static void compare(SideBySide sides, int scale, boolean control, String version) {
+    private static void compare(SideBySide sides, int scale, boolean control, Optional<Path> beside, String version) {
         var with = Cluster.of(1).version(version).untraced();
         if (control) with.plainForComparison();
-        try (var first = with.start(); var second = Cluster.of(1).programsOf(first).plainForComparison().start()) {
+        try (var first = with.start();
+                var second = beside.map(build -> Cluster.of(1).version(version).untraced().build(build))
+                        .orElseGet(() -> Cluster.of(1).programsOf(first).plainForComparison()).start()) {
             var servers = List.of(first.nodes().getFirst(), second.nodes().getFirst());
             servers.forEach(server -> fill(server, scale));
             sides.compare(servers, "read-only", CLIENTS,

@@ -20,6 +20,7 @@ import pgreplica.harness.bench.RejoinBench;
 import pgreplica.harness.bench.Report;
 import pgreplica.harness.bench.SiteBench;
 import pgreplica.harness.bench.StallsBench;
+import pgreplica.harness.bench.TokenBench;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
@@ -30,7 +31,8 @@ import picocli.CommandLine.Spec;
 @Command(name = "bench", mixinStandardHelpOptions = true, description = "Measure.",
         subcommands = {BenchCommand.Failover.class, BenchCommand.Rejoin.class, BenchCommand.Footprint.class,
                 BenchCommand.Overhead.class, BenchCommand.Handover.class, BenchCommand.Pause.class,
-                BenchCommand.Commit.class, BenchCommand.Stalls.class, BenchCommand.Large.class,
+                BenchCommand.Commit.class, BenchCommand.Token.class, BenchCommand.Stalls.class,
+                BenchCommand.Large.class,
                 BenchCommand.Busy.class})
 public final class BenchCommand {
 
@@ -62,7 +64,7 @@ public final class BenchCommand {
                 description = "pairs of turns of a quarter second, at each start")
         int pairs;
 
-        @Option(names = "--control", description = "neither side has the extension: what the method itself shows")
+        @Option(names = "--control", description = "both sides are like the second: what the method itself shows")
         boolean control;
     }
 
@@ -263,9 +265,13 @@ public final class BenchCommand {
         @Option(names = "--scale", paramLabel = "N", defaultValue = "1")
         private int scale;
 
+        @Option(names = "--beside", paramLabel = "BUILD",
+                description = "the folder build of another release, in place of the server without the extension")
+        private Path beside;
+
         @Override
         Report measure() {
-            return OverheadBench.run(starts, pairs, scale, control, version);
+            return OverheadBench.run(starts, pairs, scale, control, Optional.ofNullable(beside), version);
         }
     }
 
@@ -279,6 +285,19 @@ public final class BenchCommand {
         @Override
         Report measure() {
             return CommitBench.run(starts, pairs, syncMode, control, version);
+        }
+    }
+
+    @Command(name = "token", mixinStandardHelpOptions = true,
+            description = "What pg_replica.report_commit_token costs a transaction of one row.")
+    static final class Token extends Comparison {
+        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "quorum",
+                description = "off, quorum or quorum_available")
+        private String syncMode;
+
+        @Override
+        Report measure() {
+            return TokenBench.run(starts, pairs, syncMode, control, version);
         }
     }
 
