@@ -263,8 +263,7 @@ process_utility(PlannedStmt *planned, const char *query, bool read_only_tree, Pr
 	if (kind == STATEMENT_ENDS_PREPARED)
 		pgr_commit_prepared_ended();
 	/* NOTIFY writes without an xid, as pg_notify() does */
-	if (IsA(planned->utilityStmt, NotifyStmt))
-		pgr_fence_function_has_written = true;
+	pgr_fence_function_has_written |= IsA(planned->utilityStmt, NotifyStmt);
 }
 
 static PGR_HOT void
