@@ -29,6 +29,20 @@ install_java_library() (
     cmp former "$1" || die "the version 1.0.0 of the Java library does not lead to the present one"
 )
 
+# Applications through one sequence of faults: on this machine's server, on 18, and with a planted bug that they must
+# notice. $@: the properties for the test.
+commits_in_doubt() {
+    local test=CommitsInDoubtTest#eachSuccessHasItsRowAndNoErrorHasOne
+    [[ $* == *pgreplica.node=* && $* == *pgreplica.drivers=* ]] || return 0
+    if (servers 18 >/dev/null); then
+        cluster_tests --pg 18 -Dpgreplica.cheap=true "$@" -Dtest=$test
+    else
+        say "NOT TESTED: commits in doubt on PostgreSQL 18, which cannot be fetched here"
+    fi
+    # This first runs the test without the bug.
+    host_mutants "$@" -Dtest=$test p17_history_is_skipped
+}
+
 clients() {
     local work=$BUILD/clients drivers=$SERVERS/drivers/run properties=("-Dpgreplica.rounds=${ROUNDS:-1}")
     mkdir -p "$work"
@@ -61,6 +75,7 @@ clients() {
     # One class at a time, so that no other test runs during the measurement.
     cluster_tests -Dcluster.forks=1 -Dpgreplica.speed=true "${properties[@]}" \
         -Dtest='DriversTest,ExporterTest,ClientRecipesTest,HaproxyRecipesTest,FollowPrimary*Test'
+    commits_in_doubt "${properties[@]}"
     if [ "$EUID" = 0 ] && (servers 17 >/dev/null); then
         quiet_maven -f clients/debezium/pom.xml dependency:build-classpath -Dmdep.outputFile="$work/debezium"
         cluster_tests --pg 17 -Dtest=DebeziumTest -Dpgreplica.debezium="$work/debezium"
