@@ -61,6 +61,17 @@ for (const commit of ['COMMIT', 'commit;', ' END WORK /* traced */', { text: 'CO
     });
 }
 
+test('an ordinary COMMIT is left as it is', async (t) => {
+    const pool = new Pool({ connectionString: url, resolveCommits: true });
+    t.after(() => pool.end());
+    const client = await pool.connect();
+    await client.query("BEGIN; INSERT INTO paid VALUES ('ordinary')");
+    assert.equal((await client.query('COMMIT')).command, 'COMMIT');
+    await client.query('BEGIN; SELECT 1 / 0').catch(() => {});
+    assert.equal((await client.query('COMMIT')).command, 'ROLLBACK');
+    client.release();
+});
+
 test('without the option a lost answer is an error, and the server reports no token', async (t) => {
     const { client, relay, rows } = await transaction(t, { resolveCommits: undefined });
     assert.equal(

@@ -19,7 +19,7 @@ process.stdin.on('end', process.exit).on('data', () => {
 });
 
 function newPool() {
-    const pool = new Pool({ connectionString: url, resolveCommits: true });
+    const pool = new Pool({ connectionString: url, resolveCommits: true, resolveTimeoutMillis: 600_000 });
     return pool.on('connect', (client) => open.add(client));
 }
 

@@ -65,7 +65,7 @@ final class ResolvingConnection implements InvocationHandler {
             if (name.equals("getAutoCommit")) return autoCommit;
             if (name.equals("isReadOnly")) return readOnly;
             if (name.equals("rollback") && arguments == null) settled = true;
-            else if (!TIDYING.contains(name)) throw failure.getCause();
+            else if (hasTransaction() || !TIDYING.contains(name)) throw failure.getCause();
             return null;
         }
     }

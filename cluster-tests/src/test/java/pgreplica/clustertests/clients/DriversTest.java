@@ -39,7 +39,7 @@ class DriversTest {
             assertThat(Files.readAllLines(CLIENTS.resolve(source.getValue())).stream().map(String::strip))
                     .containsAll(Recipe.blocksIn("clients.md", source.getKey()).getFirst());
         }
-        assertThat(Files.readAllLines(CLIENTS.resolve("node/test/payers.js")).stream().map(String::strip))
+        assertThat(Files.readAllLines(CLIENTS.resolve("node/test/commits.test.js")).stream().map(String::strip))
                 .containsAll(Recipe.blocksIn(Payers.PAGE, "Node.js").getFirst());
         assertThat(Files.readAllLines(CLIENTS.resolve("spring/pom.xml")).stream().map(String::strip))
                 .containsSequence(Recipe.blocksIn("clients.md", "JDBC").get(1))

@@ -132,7 +132,8 @@ final class Payers implements AutoCloseable {
         var printed = new Properties();
         printed.load(new StringReader(PrintedClients.blocks(PAGE, "Java").getFirst()));
         var config = new HikariConfig(printed);
-        config.setJdbcUrl("jdbc:postgresql://" + Jdbc.list(cluster.nodes()) + "/app?" + Jdbc.FOLLOWING);
+        config.setJdbcUrl("jdbc:postgresql://" + Jdbc.list(cluster.nodes()) + "/app?" + Jdbc.FOLLOWING
+                + "&resolveTimeout=600");
         config.setUsername("app");
         config.setPassword(cluster.blueprint().passwords().application());
         config.setMaximumPoolSize(2);
