@@ -24,11 +24,11 @@
 #include "fence/fence.h"
 #include "fence/listed_files.h"
 #include "fence/sync_readers.h"
-#include "peers/other_servers.h"
 #include "state/node_table.h"
 
 #define REWIND_NAME "pg_replica_rewind"
 #define CLONE_NAME "pg_replica_clone"
+#define OTHER_SITE_NAME "pg_replica_other_cluster"
 #define END_SENDER_SIGNALS 50
 #define END_SENDER_EVERY_MS 10
 
@@ -202,7 +202,7 @@ authentication(Port *port, int status)
 
 	/* A witness has no replication role, and its refusal of the login would hold up promote_cluster() at the other
 	 * site. */
-	if (pgr_witness && strcmp(name, PGR_OTHER_APPLICATION) == 0)
+	if (pgr_witness && strcmp(name, OTHER_SITE_NAME) == 0)
 		ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("this server is a witness, and holds no data")));
 
 	/* who failed to authenticate is told that, and nothing else */

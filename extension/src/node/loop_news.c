@@ -14,6 +14,7 @@
 #include "node/border.h"
 #include "node/loop.h"
 #include "node/shutdown.h"
+#include "node/worker.h"
 #include "receiver/failover_slots.h"
 #include "restart/restart.h"
 #include "state/findings.h"
@@ -39,6 +40,8 @@ pgr_loop_tell_other_cluster(PgrLoop *loop)
 	PgrReplayed here = {loop->seen.system_identifier,
 						loop->seen.phase == PGR_POSTGRES_PRIMARY ? 0 : loop->seen.timeline, loop->seen.replayed_lsn};
 
+	if (!loop->child)
+		pgr_other_note_own_primary(pg_atomic_read_u64(&pgr_worker->primary_lsn) != 0);
 	if (loop->child || loop->broken || !pgr_other_seen(here, &loop->other_cluster, &seen))
 		return;
 	pgr_event_other_seen(&loop->event, &seen);

@@ -13,7 +13,6 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "node/worker.h"
 #include "peers/conninfo.h"
 #include "peers/other_cluster.h"
 #include "peers/other_servers.h"
@@ -44,6 +43,7 @@ typedef struct PgrOtherShared
 	PgrReplayed here;
 
 	/* not under the mutex */
+	volatile bool has_own_primary;
 	pg_atomic_uint64 asked;	   /* how many looks the WAL receiver has asked for */
 	pg_atomic_uint64 same_wal; /* the last of them that has found the same WAL */
 } PgrOtherShared;
@@ -113,6 +113,12 @@ pgr_other_line(TimeLineID line[PGR_OTHER_STEPS])
 		line[i] = shared->seen.steps[i].timeline;
 	SpinLockRelease(&shared->mutex);
 	return n;
+}
+
+void
+pgr_other_note_own_primary(bool exists)
+{
+	shared->has_own_primary = exists;
 }
 
 void
@@ -375,7 +381,7 @@ look(PgrQuery *query, PgrOtherCluster *seen)
 	SpinLockRelease(&shared->mutex);
 	seen->reached = false;
 	patience_ends_ms = pgr_now_ms() + CONNECT_WITHIN_MS;
-	if (logs_in && !pgr_other_connect_to_primary(query, pg_atomic_read_u64(&pgr_worker->primary_lsn) != 0))
+	if (logs_in && !pgr_other_connect_to_primary(query, shared->has_own_primary))
 		return false;
 	/* A primary that has just accepted the login runs, even if it is too slow to answer. */
 	seen->may_have_primary = logs_in;

@@ -67,6 +67,9 @@ extern bool pgr_other_has_same_wal(uint64 look);
 /* The timelines of its primary's history, in their order; how many. */
 extern int pgr_other_line(TimeLineID line[PGR_OTHER_STEPS]);
 
+/* For the node worker: whether this node's own cluster has a primary. */
+extern void pgr_other_note_own_primary(bool exists);
+
 /* Whether this server follows it, and so needs a slot there. */
 extern void pgr_other_follow(bool follows);
 
