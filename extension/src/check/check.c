@@ -273,7 +273,8 @@ report_unread_slots(PgrReport *to)
 		pgr_check_report(to, "unread slots", names, false,
 						 psprintf("nobody has read from them since this server left timeline %u at %X/%X", parent,
 								  LSN_FORMAT_ARGS(fork)),
-						 "Start their readers, or drop the slots. A reader that has WAL of that timeline past this "
+						 "Start their readers, or drop the slots; but a delayed standby connects only when its delay "
+						 "is over. A reader that has WAL of that timeline past this "
 						 "position cannot go on: see \"Slots of backup tools\" in backup.md.");
 }
 

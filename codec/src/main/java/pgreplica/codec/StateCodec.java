@@ -277,6 +277,10 @@ final class StateCodec {
         out.u8(InstanceCodec.phaseNumber(state.slots().phase()));
         out.list(state.slots().names(), ByteWriter::str);
         out.i64(state.slots().atMillis());
+        out.list(state.slots().lacks(), (to, lack) -> {
+            to.str(lack.node().name());
+            to.str(lack.slot());
+        });
         out.map(state.instructed().directives(), Words::writeNode, EnvelopeCodec::writeDirective);
         out.i64(state.instructed().atMillis());
         out.list(state.instructed().admitted(), ByteWriter::str);

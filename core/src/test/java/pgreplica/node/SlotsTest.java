@@ -10,11 +10,13 @@ import pgreplica.base.NodeId;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.Settings;
 import pgreplica.node.message.Slot;
+import pgreplica.node.report.Checks;
 import pgreplica.raft.Input;
 
 /** Every data node keeps WAL for every other, so that the next primary has what they need (lesson 36). */
@@ -107,6 +109,31 @@ class SlotsTest {
                 new PeerMessage.SlotsOfOthers(List.of(new Slot("reports", new Lsn(1), false)))));
         cluster.run(100);
         assertThat(cluster.done).noneMatch(one -> one.action() instanceof Action.CopySlots);
+    }
+
+    /** The reader of such a slot could not go on from that standby. */
+    @Test
+    void aStandbyThatLacksTheWalOfASlotIsNamedAndPassedOver() {
+        var n2 = new NodeId("n2");
+        cluster.member("n2").oldest = new Lsn(0x1000000);
+        cluster.run(100);
+        for (var passed : List.of(List.of(new Slot("delayed", new Lsn(0x1000000), false)), List.<Slot>of(),
+                List.of(new Slot("unused", Lsn.ZERO, false)))) {
+            cluster.give("n1", new Event.SlotsSeen(List.of(new Slot("delayed", new Lsn(0x800000), false))));
+            cluster.run(100);
+            cluster.inside("n1", turn -> {
+                assertThat(SwitchoverTarget.slotsAtStake(turn, n2).orElseThrow()).contains("n2 lacks WAL", "delayed");
+                assertThat(Checks.rows(turn)).anyMatch(row -> row.contains("WAL for slots") && row.contains("false"));
+            });
+            cluster.give("n1", new Event.SlotsSeen(passed));
+            cluster.run(100);
+            cluster.inside("n1", turn -> assertThat(SwitchoverTarget.slotsAtStake(turn, n2)).isEmpty());
+        }
+        cluster.give("n1", new Event.SlotsSeen(List.of(new Slot("delayed", new Lsn(0x800000), false))));
+        cluster.run(100);
+        cluster.give("n1", Calls.request(7, "failover"));
+        cluster.run(5000);
+        assertThat(cluster.open()).contains(new NodeId("n3"));
     }
 
     private List<Slot> copies(String node) {

@@ -293,7 +293,8 @@ public final class Candidates {
                     false);
             boolean late = Candidates.replaysLate(turn, said);
             return new Rank(node, Quorum.hasLongStalled(turn, node), refuses, counted, false, false,
-                    Candidates.lackingSlots(turn, said), said.priority(), inZone && !late, late, said.flushed());
+                    Candidates.lackingSlots(turn, said) + turn.slots.lackedBy(node).size(),
+                    said.priority(), inZone && !late, late, said.flushed());
         }
 
         /** @param marginBytes a lead in {@code position} counts only if it is greater than this */

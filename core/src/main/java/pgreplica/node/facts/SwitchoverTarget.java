@@ -58,8 +58,20 @@ public final class SwitchoverTarget {
                         + (turn.observed.flushed().bytesAfter(status.flushed()) >> 20) + " MB of WAL first");
     }
 
-    /** Says how many failover slots would be lost if the node took over from the primary here; empty if none. */
+    /** Says which readers of slots could not go on if the node took over from the primary here; empty if all could. */
     public static Optional<String> slotsAtStake(Turn turn, NodeId node) {
+        var wal = walAtStake(turn, node);
+        return failoverSlotsAtStake(turn, node).map(slots -> slots + wal.map(more -> "; " + more).orElse(""))
+                .or(() -> wal);
+    }
+
+    public static Optional<String> walAtStake(Turn turn, NodeId node) {
+        var slots = turn.slots.lackedBy(node);
+        return slots.isEmpty() ? Optional.empty()
+                : Optional.of(node + " lacks WAL that is still needed through the slot " + Texts.list(slots));
+    }
+
+    public static Optional<String> failoverSlotsAtStake(Turn turn, NodeId node) {
         return turn.peer(node).status().map(status -> Candidates.lackingSlots(turn, status))
                 .filter(lacking -> lacking > 0)
                 .map(lacking -> node + " lacks " + lacking + " of the primary's " + turn.server.failoverSlots()

@@ -54,7 +54,10 @@ public sealed interface PeerMessage {
     /** The time only tells appointments apart that are otherwise equal; it need not be right. */
     record Mark(NodeId node, Term term, long atMillis) {}
 
-    /** The physical slots on the sender, which is the primary, that do not belong to nodes. */
+    /**
+     * From the primary: its physical slots that do not belong to nodes. A standby answers with those of them whose WAL
+     * it lacks; a primary before 1.7.0 ignores that.
+     */
     record SlotsOfOthers(List<Slot> slots) implements PeerMessage {}
 
     /** The leader prepares a handover that waits for the receiver's replay. Repeated for as long as it does. */

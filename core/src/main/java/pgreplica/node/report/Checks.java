@@ -26,6 +26,7 @@ public final class Checks {
         var rows = new ArrayList<>(List.of(collations(turn), cluster(turn), primary(turn), otherCluster(turn),
                 removed(turn)));
         if (Primary.servesHere(turn) && turn.server.failoverSlots() > 0) rows.add(failoverSlots(turn));
+        if (Primary.servesHere(turn)) walForSlots(turn).ifPresent(rows::add);
         Zones.row(turn).ifPresent(rows::add);
         slowClones(turn).ifPresent(rows::add);
         return List.copyOf(rows);
@@ -54,9 +55,19 @@ public final class Checks {
                                 + "then uses pg_basebackup."));
     }
 
+    /** Empty if each standby has the WAL that the readers of the physical slots here still need. */
+    private static Optional<List<String>> walForSlots(Turn turn) {
+        var lacks = new ArrayList<String>();
+        for (var node : Membership.standbys(turn)) SwitchoverTarget.walAtStake(turn, node).ifPresent(lacks::add);
+        return lacks.isEmpty() ? Optional.empty()
+                : Optional.of(row("WAL for slots", "", Texts.list(lacks),
+                        "Do not switch over to that node until the slot's reader has caught up, or drop the slot."));
+    }
+
     private static List<String> failoverSlots(Turn turn) {
         var lacks = new ArrayList<String>();
-        for (var node : Membership.standbys(turn)) SwitchoverTarget.slotsAtStake(turn, node).ifPresent(lacks::add);
+        for (var node : Membership.standbys(turn))
+            SwitchoverTarget.failoverSlotsAtStake(turn, node).ifPresent(lacks::add);
         return row("failover slots", Integer.toString(turn.server.failoverSlots()), Texts.list(lacks),
                 lacks.isEmpty() ? ""
                         : "A slot is lost if a node that lacks it becomes primary. Set sync_replication_slots (before "

@@ -1,13 +1,16 @@
 package pgreplica.node.server;
 
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.Slot;
+import pgreplica.node.state.NodeState.KeptSlots;
 import pgreplica.node.state.Turn;
 
 /**
@@ -20,6 +23,7 @@ public final class SlotsOfOthers {
     /** Sends the slots of the server here to the standbys, if it is the serving primary. */
     public static void tell(Turn turn, List<Slot> slots) {
         if (!Primary.servesHere(turn)) return;
+        if (slots.isEmpty()) keep(turn, List.of());
         // The host here notes them, too, so that it knows which slots are copies when it becomes a standby.
         turn.act(new Action.CopySlots(slots));
         for (var peer : turn.peers.entrySet()) {
@@ -34,8 +38,32 @@ public final class SlotsOfOthers {
      * rewind or clone they come before the server is consistent.
      */
     public static void heard(Turn turn, NodeId from, List<Slot> slots) {
+        if (Primary.servesHere(turn)) noteLacks(turn, from, slots);
         boolean replays = turn.observed.isStandby() || turn.observed.phase() == Phase.STARTING;
         if (!replays || !turn.gate.upstream().equals(Optional.of(from))) return;
         turn.act(new Action.CopySlots(slots));
+        if (!slots.isEmpty()) turn.send(from, new PeerMessage.SlotsOfOthers(withoutWalHere(turn, slots)));
+    }
+
+    /** A clone begins at a recent checkpoint, so it lacks the WAL that a delayed standby has still to receive. */
+    private static List<Slot> withoutWalHere(Turn turn, List<Slot> slots) {
+        var lacked = new ArrayList<Slot>();
+        for (var slot : slots) {
+            if (slot.restart().isAfter(Lsn.ZERO) && turn.observed.oldest().isAfter(slot.restart())) lacked.add(slot);
+        }
+        return List.copyOf(lacked);
+    }
+
+    private static void noteLacks(Turn turn, NodeId standby, List<Slot> slots) {
+        var lacks = new ArrayList<KeptSlots.Lack>();
+        for (var lack : turn.slots.lacks()) {
+            if (!lack.node().equals(standby)) lacks.add(lack);
+        }
+        for (var slot : slots) lacks.add(new KeptSlots.Lack(standby, slot.name()));
+        keep(turn, List.copyOf(lacks));
+    }
+
+    private static void keep(Turn turn, List<KeptSlots.Lack> lacks) {
+        turn.slots = new KeptSlots(turn.slots.phase(), turn.slots.names(), turn.slots.atMillis(), lacks);
     }
 }

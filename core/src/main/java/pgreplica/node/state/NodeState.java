@@ -1,5 +1,6 @@
 package pgreplica.node.state;
 
+import java.util.ArrayList;
 import java.util.List;
 import java.util.SortedMap;
 import pgreplica.base.FrozenMap;
@@ -59,8 +60,19 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
     }
 
     /** The slots for other nodes that the host was last asked for, and what the server was then. */
-    public record KeptSlots(Observation.Phase phase, List<String> names, long atMillis) {
-        public static final KeptSlots NONE = new KeptSlots(Observation.Phase.DOWN, List.of(), 0);
+    public record KeptSlots(Observation.Phase phase, List<String> names, long atMillis, List<Lack> lacks) {
+        public static final KeptSlots NONE = new KeptSlots(Observation.Phase.DOWN, List.of(), 0, List.of());
+
+        /** A standby has said that its WAL begins after the position of this physical slot of the primary here. */
+        public record Lack(NodeId node, String slot) {}
+
+        public List<String> lackedBy(NodeId node) {
+            var slots = new ArrayList<String>();
+            for (var lack : lacks) {
+                if (lack.node().equals(node)) slots.add(lack.slot());
+            }
+            return slots;
+        }
     }
 
     /**
