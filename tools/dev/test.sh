@@ -233,7 +233,8 @@ stages_of_change() {
         tests=("${tests[@]:0:MOST_CLUSTER_TESTS}")
     fi
     [ -z "${tests[*]}" ] || stage cluster-tests "-Dtest=$(with_commas "${tests[@]}")"
-    [[ ! " ${files[*]} " =~ (\ clients/|/clients\.(md|sh)\ |/DriversTest\.java\ ) ]] || stage clients
+    [[ ! " ${files[*]} " =~ (\ clients/|/(clients|proxies|commit-outcome)\.(md|sh)\ |/DriversTest\.java\ ) ]] ||
+        stage clients
     ! concerns_arm64 || on_arm64
     [[ ! " ${files[*]}" =~ \ packaging/(helm|kubernetes|prometheus|grafana|test/test-chart) ]] || stage chart
     [[ ! " ${files[*]}" =~ \ (packaging/(docker|kubernetes|helm|debian|test/containers)/|tools/dev/image.sh) &&
