@@ -17,6 +17,7 @@ application:
   existingSecret: ""
 initScripts: {}
 tls:
+  betweenNodes: false
   existingSecret: ""
   required: true
 backup:

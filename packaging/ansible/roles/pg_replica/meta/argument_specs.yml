@@ -34,6 +34,9 @@ argument_specs:
         description: All shared rules of pg_hba.conf. An empty list revokes them, and null leaves them.
         type: list
         elements: str
+      pg_replica_encrypt:
+        description: Whether to encrypt all traffic between the nodes. A host without its own certificate gets one.
+        type: bool
       pg_replica_restart:
         description: Whether to do a rolling restart when a package or setting needs one, and to upgrade PostgreSQL.
         type: bool

@@ -76,9 +76,13 @@
       ansible.builtin.include_tasks: replace_server.yml
       when: __pg_replica_may_join and not __pg_replica_server.is_member and __pg_replica_server.is_outdated
 
+    - name: Prepare encryption
+      ansible.builtin.import_tasks: encrypt.yml
+      when: pg_replica_encrypt | bool and inventory_hostname in __pg_replica_managed
+
     - name: Set up TLS
       ansible.builtin.import_tasks: tls.yml
-      when: __pg_replica_tls_settings | length > 0 and inventory_hostname in __pg_replica_managed
+      when: inventory_hostname in __pg_replica_managed and __pg_replica_tls_settings | length > 0
 
     - name: Take in new servers
       ansible.builtin.include_tasks: join.yml

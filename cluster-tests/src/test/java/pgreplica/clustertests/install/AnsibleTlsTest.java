@@ -2,6 +2,8 @@ package pgreplica.clustertests.install;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 
@@ -12,6 +14,7 @@ import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Machine;
+import pgreplica.harness.Await;
 
 /** The section "TLS" of ansible.md. A certificate is recognized by its organization. */
 @Tag("cluster")
@@ -27,12 +30,44 @@ class AnsibleTlsTest extends OnAnsibleHosts {
             asRoot(host, "install -m 644 ca.crt /etc/ssl/nodes.crt");
             issue(host, host.name(), "first");
         }
-        addSetting(printedYaml(2).strip());
+    }
+
+    /** The founder has a certificate that the inventory does not name, db2 has Debian's, and the witness no TLS. */
+    @Test
+    @Guards({P11, P12})
+    void oneSwitchEncryptsAClusterAndKeepsACertificateThatIsThere() throws IOException {
+        var configure = "set -e; set_to() { pg_conftool 15 main set \"$@\"; }; set_to ssl %s;"
+                + " set_to ssl_cert_file /etc/ssl/%2$s.crt; set_to ssl_key_file /etc/ssl/%2$s.key;"
+                + " pg_ctlcluster 15 main reload";
+        asRoot(machines.get(1), "cd /etc/ssl && mv db2.crt snakeoil.crt && mv db2.key snakeoil.key");
+        asRoot(machines.get(0), configure.formatted("on", "db1"));
+        asRoot(machines.get(1), configure.formatted("on", "snakeoil"));
+        asRoot(machines.get(2), configure.formatted("off", "none"));
+        edit("    db3:\n", printedYaml(1));
+        edit("    pg_replica_settings:\n", "    pg_replica_encrypt: true\n    pg_replica_settings:\n");
+
+        succeeds(playbook);
+
+        assertThat(onAll("show ssl_cert_file")).containsExactly("/etc/ssl/db1.crt", "/var/lib/postgresql/node.crt",
+                "/var/lib/postgresql/node.crt");
+        assertThat(onAll("show pg_replica.conninfo_options")).containsOnly("sslmode=require channel_binding=require");
+        assertThat(sql(primary(), "select bool_and(ssl) from pg_stat_replication join pg_stat_ssl using (pid)"))
+                .isEqualTo("t");
+        raftIsEncrypted();
+        anotherRunChangesNothing();
+    }
+
+    private void raftIsEncrypted() {
+        Await.condition("all Raft connections are encrypted", LIMIT,
+                () -> onAll("select string_agg(value, ' ') from pg_replica.check() where setting ~ '^Raft connection'")
+                        .stream().allMatch("TLSv1.3 TLSv1.3"::equals),
+                this::logs);
     }
 
     @Test
     @Guards(P11)
     void aNewClusterWithAWitnessVerifiesItsNodesAndChangesWhileItsStandbyIsDown() throws IOException {
+        addSetting(printedYaml(2).strip());
         edit("    db3:\n", printedYaml(1));
         succeeds(playbook);
         nodesVerifyEachOther("first");
@@ -58,6 +93,8 @@ class AnsibleTlsTest extends OnAnsibleHosts {
     @Test
     @Guards(P11)
     void aClusterWithoutTlsGetsItAndRenewsItsCertificates() throws IOException {
+        addSetting(printedYaml(2).strip());
+        edit("    pg_replica_settings:\n", "    pg_replica_encrypt: true\n    pg_replica_settings:\n");
         for (var host : machines) asRoot(host, "pg_conftool 15 main set ssl off && pg_ctlcluster 15 main reload");
         createClusterByHand();
         wrongFilesChangeNothing();
@@ -66,6 +103,7 @@ class AnsibleTlsTest extends OnAnsibleHosts {
         succeeds(playbook);
 
         nodesVerifyEachOther("first");
+        raftIsEncrypted();
         assertThat(promotions()).as("the founding and one switchover").isEqualTo(2);
         assertThat(primary().attempt("postgres", "/",
                 "psql -c \"call pg_replica.set('ssl_cert_file', '/etc/ssl/nodes.crt')\"").output())
