@@ -25,11 +25,11 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
     public static final List<Rule> ALL = List.of(
             new Rule(10, v -> !v.ownTermCommitted(), Decision.WAIT,
                     "no entry of this term is committed",
-                    "a new leader knows everything that was decided only after it has committed an entry itself"),
+                    "a new leader first commits a Raft entry, to be sure that it knows all earlier decisions"),
             new Rule(20, v -> v.missingFounders().isPresent(), Decision.WAIT,
-                    "a founding node has not joined",
-                    "until every founding node votes, a majority of those who do is not a majority of the cluster",
-                    v -> "missing: " + v.missingFounders().orElse("")),
+                    "a node of the new cluster has not joined",
+                    "the new cluster gets a primary when all of its nodes have joined",
+                    v -> "waiting for " + v.missingFounders().orElse("")),
             new Rule(22, View::followsAnotherCluster, Decision.WAIT,
                     "the cluster follows another one",
                     "nobody becomes primary here before an operator calls promote_cluster()"),
@@ -43,7 +43,7 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     v -> text(v.stillReceiving())),
             new Rule(25, v -> v.handingOverTo().isPresent(), Decision.WAIT,
                     "leadership is on its way to another node",
-                    "what this node would still decide could cross the decisions of the node that takes over",
+                    "another node is about to take over, so this one decides nothing more",
                     v -> text(v.handingOverTo())),
             new Rule(27, v -> v.servesHere() && !v.paused() && v.ailment().isPresent() && v.heir().isPresent(),
                     Decision.LEAVE,
@@ -55,8 +55,8 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     "standbys cannot stream from here, or this server does not apply synchronous_standby_names",
                     v -> text(v.successor())),
             new Rule(30, View::servesHere, Decision.SERVE,
-                    "an appointed primary runs here",
-                    "the primary here is appointed for its timeline and nobody was appointed since"),
+                    "this node is the primary",
+                    "this node was elected primary, and no other node has been elected since"),
             new Rule(40, View::outdatedPrimaryHere, Decision.RESTART,
                     "an outdated primary runs here",
                     "a later timeline was reserved, so what this primary writes could be lost"),
@@ -67,14 +67,15 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     v -> "handing over to " + text(v.successor())),
             new Rule(PROMOTION_RUNS, View::promoting, Decision.WAIT,
                     "a promotion is under way here",
-                    "this node is appointed and Postgres is being promoted"),
+                    "this node was elected primary, and PostgreSQL is being promoted"),
             new Rule(70, v -> v.awaitedReports().isPresent(), Decision.WAIT,
                     "a connected node has not reported",
                     "a node that is connected may hold more WAL; its report is awaited for a moment",
                     v -> v.awaitedReports().orElse("")),
             new Rule(PRIMARY_RECOVERS, v -> v.recoveringPrimary().isPresent(), Decision.WAIT,
                     "the last primary recovers by itself",
-                    "it alone may hold the newest commits, and crash_restart_grace is not used up",
+                    "the last primary is in crash recovery and may have the only copy of the newest commits, so it is "
+                            + "waited for up to crash_restart_grace",
                     v -> text(v.recoveringPrimary())),
             new Rule(82, v -> v.standsIn() && v.returned().isPresent(), Decision.HAND_OVER_TO_RETURNED,
                     "failover is paused, and the last primary is back",
@@ -82,13 +83,14 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     v -> text(v.returned())),
             new Rule(84, View::standsIn, Decision.WAIT,
                     "failover is paused",
-                    "the last primary is waited for; pg_replica.resume() lets another node take over",
-                    Rule::atStake),
+                    "automatic failover is paused, so the cluster waits for the last primary; start it, or call "
+                            + "pg_replica.resume()",
+                    v -> v.lossBytes() == 0 ? "" : "it had at least " + v.lossBytes() + " bytes more WAL"),
             new Rule(85, v -> v.reportsMissing() > 0 && v.successor().isPresent()
                     && (v.ahead() || v.selfObstacle().isPresent() || isFetchedByBetter(v)),
                     Decision.HAND_OVER_TO_SUCCESSOR,
-                    "a member of the sync set is ahead of this node",
-                    "that member may hold acknowledged commits that this node lacks, so it takes over even if this "
+                    "a synchronous standby is ahead of this node",
+                    "that standby may hold acknowledged commits that this node lacks, so it takes over even if this "
                             + "node was told to",
                     v -> text(v.successor())),
             new Rule(87, v -> v.walSource().isPresent() && !v.outranked(), Decision.FETCH_WAL,
@@ -102,18 +104,19 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                             + "; to lose none of it, start the last primary, or fix this or that node's "
                             + "takeover_obstacle in members(), such as priority 0" + v.heldBack()),
             new Rule(REPORTS_MISSING, v -> v.reportsMissing() > 0, Decision.WAIT,
-                    "too few members of the sync set have reported",
-                    "a commit that was acknowledged may be only on a node that has not reported",
-                    v -> v.reportsMissing() + " missing; failover(allow_loss => true) does without; " + atStake(v)
-                            + v.heldBack()),
+                    "too few synchronous standbys have reported their WAL position",
+                    "an acknowledged commit may be only on a node that has not reported its WAL position",
+                    v -> v.reportsMissing() + " missing; start them, or accept the data loss with "
+                            + "failover(allow_loss => true); " + atStake(v) + v.heldBack()),
             new Rule(OLD_DATA, v -> v.oldData().isPresent() && !hasCandidate(v), Decision.WAIT,
                     "the nodes that answer have old data",
-                    "a node with more WAL is waited for; failover(allow_loss => true) accepts the data loss",
+                    "the nodes that answer lack commits, so the cluster waits for one that has them; "
+                            + "failover(allow_loss => true) accepts the data loss",
                     v -> v.oldData().orElse("")),
             new Rule(LAST_PRIMARY, v -> v.awaitedPrimary().isPresent() && hasCandidate(v), Decision.WAIT,
                     "the nodes that answer have started since they followed the last primary",
                     "the last primary may have more WAL, and is waited for up to last_primary_wait; "
-                            + "failover(allow_loss => true) does without",
+                            + "failover(allow_loss => true) ends the wait",
                     v -> text(v.awaitedPrimary()) + "; " + atStake(v)),
             new Rule(100, v -> v.outranked() && v.lossAllowed(), Decision.HAND_OVER_TO_BETTER,
                     "another node is better",
@@ -126,20 +129,21 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     v -> v.selfObstacle().orElse("") + "; handing over to " + text(v.successor())),
             new Rule(120, v -> v.selfObstacle().isPresent() && v.successor().isEmpty(), Decision.WAIT,
                     "no node can be primary",
-                    "no reachable node has data that may be trusted",
+                    "none of the reachable nodes can be promoted",
                     v -> "this node: " + v.selfObstacle().orElse("") + v.heldBack() + "; " + atStake(v)
-                            + "; start a missing node, or fix a takeover_obstacle of members()"),
+                            + "; start an unreachable node, or fix a takeover_obstacle in members()"),
             new Rule(130, v -> !v.lossAllowed(), Decision.WAIT,
                     "more would be lost than max_failover_lag allows",
-                    "the last known position of the lost primary is too far ahead of every reachable node; "
-                            + "failover(allow_loss => true) accepts the data loss",
-                    v -> v.lossBytes() == 0 ? "not known: it was not heard of since this node started"
+                    "a failover could lose more WAL than max_failover_lag allows; start the last primary, or "
+                            + "accept the data loss with failover(allow_loss => true)",
+                    v -> v.lossBytes() == 0 ? "not known: it was not seen since this node started"
                             : v.lossBytes() + " bytes"),
             new Rule(COULD_NOT_COMMIT, v -> v.missingStandbys().isPresent(), Decision.WAIT,
                     "too few data nodes answer to confirm a commit",
                     "a new primary could not commit, so this node stays a standby",
                     v -> "start " + v.missingStandbys().orElse("")
-                            + ", or set pg_replica.sync_mode = quorum_available here and reload"),
+                            + "; or go on without: use ALTER SYSTEM here to set pg_replica.share_settings = off and "
+                            + "then pg_replica.sync_mode = quorum_available, and reload after each"),
             new Rule(140, v -> true, Decision.APPOINT,
                     "this node is the best one",
                     "there is no primary, and no reachable node holds more WAL than this one"));

@@ -47,9 +47,9 @@ class FenceTest {
         assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).contains(new NodeId(next));
         assertThat(refusals(cluster, next)).containsSubsequence(
                 "another node may become primary",
-                "this node leads, but is not a primary appointed for its timeline",
-                "fewer than 1 synchronous standbys have received where this primary took over",
-                "the timeline's beginning is not recorded by a majority yet",
+                "this node is the Raft leader, but not the elected primary",
+                "fewer than 1 synchronous standbys have caught up with this new primary",
+                "a majority has not recorded the new timeline yet",
                 "synchronous_standby_names has not taken effect yet");
     }
 
@@ -84,7 +84,7 @@ class FenceTest {
         while (cluster.open().isEmpty() || cluster.open().get().equals(N1)) cluster.run(5);
         assertThat(cluster.now).isGreaterThanOrEqualTo(lease);
         var next = cluster.open().get().name();
-        assertThat(refusals(cluster, next)).contains("an earlier primary's lease may still run");
+        assertThat(refusals(cluster, next)).contains("the former primary's lease has not expired yet");
         assertThat(cluster.log)
                 .anyMatch(line -> line.contains("node " + next + "] writes are accepted here on timeline 3"));
         assertThat(cluster.now - lease).as("and not much longer").isLessThan(200);

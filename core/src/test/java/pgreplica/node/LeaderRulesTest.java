@@ -230,7 +230,7 @@ class LeaderRulesTest {
         cluster.kill("n1");
         cluster.run(2000);
         var members = Publisher.members(new Turn(cluster.members.get(promoted.get()).state, cluster.now));
-        assertThat(members.rows().getFirst().get(members.columns().indexOf("reason"))).startsWith("not heard for ")
+        assertThat(members.rows().getFirst().get(members.columns().indexOf("reason"))).startsWith("last seen ")
                 .endsWith("; before that: " + ailment);
     }
 

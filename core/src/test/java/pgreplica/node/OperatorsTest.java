@@ -253,7 +253,7 @@ class OperatorsTest {
         assertThat(cluster.open()).as("it disturbs nobody").contains(N1);
         assertThat(cluster.member("n1").state.raft().term()).hasToString("1");
         assertThat(voters("n1")).as("though it is listed still").containsExactly("n1", "n2");
-        assertThat(cluster.log).noneMatch(line -> line.contains("admitting n3"));
+        assertThat(cluster.log).noneMatch(line -> line.contains("adding n3"));
 
         assertThat(ask("n1", "add_node", "n3")).isEqualTo(new Action.Reply(7, true, "n3 may join the cluster"));
         assertThat(cluster.log).anyMatch(line -> line.endsWith("n3 may be of the cluster again"));

@@ -187,7 +187,7 @@ class PendingOperationTest {
         promotedByHand(cluster.member("n2"));
         cluster.run(50);
         var restart = all(Action.Restart.class).getFirst();
-        assertThat(restart.why()).isEqualTo("Postgres was promoted to timeline 77 without an appointment");
+        assertThat(restart.why()).isEqualTo("Postgres was promoted to timeline 77 without being elected");
         assertThat(restart.immediate()).isTrue();
         assertThat(cluster.last("n2", Action.SetLease.class).map(Action.SetLease::untilMillis).orElse(0L)).isZero();
     }

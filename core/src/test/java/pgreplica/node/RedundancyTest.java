@@ -46,7 +46,7 @@ class RedundancyTest {
         assertThat(problems("n2")).isEmpty();
         cluster.run(130_000);
         for (var node : List.of("n1", "n2")) {
-            assertThat(attention(node)).containsExactly(NO_MAJORITY, "", "not heard for 2 min");
+            assertThat(attention(node)).containsExactly(NO_MAJORITY, "", "last seen 2 min ago");
             assertThat(problems(node)).containsExactly("redundancy: without n3, " + NO_MAJORITY);
         }
         cluster.start("n3");

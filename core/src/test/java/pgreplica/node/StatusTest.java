@@ -163,14 +163,14 @@ class StatusTest {
         cluster.kill("n3");
         cluster.run(3000);
         assertThat(member("n1", "n3")).containsEntry("state", "unreachable").containsEntry("voter", "true")
-                .hasEntrySatisfying("reason", reason -> assertThat(reason).startsWith("not heard for 3"));
+                .hasEntrySatisfying("reason", reason -> assertThat(reason).startsWith("last seen 3"));
         assertThat(member("n1", "n2")).containsEntry("state", "streaming").containsEntry("reason", "")
                 .containsEntry("address", "127.0.0.1:5432").containsEntry("version", "test")
                 .containsEntry("priority", "100").containsEntry("lag_bytes", "0");
         cluster.kill("n1");
         cluster.start("n1");
         cluster.run(5);
-        assertThat(member("n1", "n3")).containsEntry("reason", "it was not heard since this node started")
+        assertThat(member("n1", "n3")).containsEntry("reason", "it was not seen since this node started")
                 .containsEntry("role", "").containsEntry("address", "127.0.0.1:5433");
     }
 

@@ -78,6 +78,19 @@ class WordsTest {
     }
 
     @Test
+    void aNodeThatRestartsDoesNotLogThePastElectionAgain() {
+        cluster.kill("n1");
+        cluster.run(5000);
+        assertThat(cluster.log).filteredOn(line -> line.contains("is elected primary on timeline 3")).hasSize(2);
+        var standby = cluster.open().orElseThrow().equals(N3) ? "n2" : "n3";
+        cluster.log.clear();
+        cluster.restartWorker(standby);
+        cluster.start("n1");
+        cluster.run(8000);
+        assertThat(cluster.log).isNotEmpty().noneMatch(line -> line.contains("is elected primary"));
+    }
+
+    @Test
     void aLostPrimaryIsNoPrimaryOnceItIsReplaced() {
         cluster.kill("n1");
         cluster.run(5000);

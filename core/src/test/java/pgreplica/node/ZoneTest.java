@@ -39,6 +39,14 @@ class ZoneTest {
     }
 
     @Test
+    void theStatusPageGetsTheZoneOfEachNode() {
+        rowAfter("a", "b", "");
+        var members = cluster.last("n2", Action.Publish.class, publish -> publish.page() == Action.Page.MOVING)
+                .orElseThrow().tables().getLast();
+        assertThat(members.rows()).map(row -> row.get(members.columns().indexOf("zone"))).containsExactly("a", "b", "");
+    }
+
+    @Test
     void everyNodeNamesAZoneWithAMajority() {
         assertThat(rowAfter("a", "b", "a").orElseThrow()).startsWith("pg_replica.zone", "a: n1, n3; b: n2", "false",
                 "n1, n3 are in one zone: if it fails, the other nodes have no quorum");

@@ -164,6 +164,15 @@ class ManualTest {
         assertThat(quotes).allSatisfy(quote -> assertThat(messages.contains(quote)).as(quote).isTrue());
     }
 
+    @Test
+    void theListOfLogMessagesQuotesThoseThatThereAre() throws IOException {
+        var messages = messages();
+        var ours = page("log-messages.md").split("\n## A start", 2)[1].split("\n## Lines that only look", 2)[0];
+        var quotes = quotesIn(ours);
+        assertThat(quotes).hasSizeGreaterThan(10);
+        assertThat(quotes).allSatisfy(quote -> assertThat(messages.contains(quote)).as(quote).isTrue());
+    }
+
     /**
      * The first column of the table at the top, without what stands for a name or a number, and without PostgreSQL's
      * own.

@@ -60,7 +60,7 @@ class OldDataTest {
         standby.stop();
         long mark = primary.logMark();
         primary.sql("insert into orders values (" + order + ")");
-        primary.awaitLog("no node is promoted that lacks WAL up to", mark, LIMIT);
+        primary.awaitLog("the next primary must have the WAL up to", mark, LIMIT);
         cluster.killAll();
         cluster.others(primary).forEach(Node::start);
         awaitRule(standby, 95);

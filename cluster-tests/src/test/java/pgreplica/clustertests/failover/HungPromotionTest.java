@@ -32,7 +32,7 @@ class HungPromotionTest {
                     .equals("200"),
                     cluster::describe);
             primary.kill();
-            stuck.awaitLog(stuck + " is appointed primary", mark, Cluster.PRIMARY_LIMIT);
+            stuck.awaitLog(stuck + " is elected primary", mark, Cluster.PRIMARY_LIMIT);
             // After thirty election timeouts, counted anew if there is an election meanwhile.
             Await.condition(other + " takes over", LIMIT, other::isWritable, cluster::describe);
             stuck.awaitStreaming(LIMIT);

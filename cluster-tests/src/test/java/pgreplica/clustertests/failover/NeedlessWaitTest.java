@@ -173,7 +173,7 @@ class NeedlessWaitTest {
             assertThat(primary.logSince(mark)).doesNotContain("writes are refused");
             second.goOn();
             third.goOn();
-            primary.awaitLog("no node is promoted that lacks WAL up to", mark, LIMIT);
+            primary.awaitLog("the next primary must have the WAL up to", mark, LIMIT);
         }
     }
 
@@ -240,7 +240,7 @@ class NeedlessWaitTest {
 
                 Await.condition("a standby is appointed", Await.scaled(Duration.ofMinutes(1)),
                         () -> standbys.stream().anyMatch(
-                                node -> node.logSince(marks.get(node)).contains(node + " is appointed primary")),
+                                node -> node.logSince(marks.get(node)).contains(node + " is elected primary")),
                         standbys.getFirst()::log);
             } finally {
                 standbys.forEach(Node::kill);

@@ -91,7 +91,7 @@ class OverloadTest {
     /** Clients have left no process for a WAL sender, so their commits are on the primary alone. */
     private static void expectWaitForCommitsOf(Node primary, Cluster cluster) {
         var standbys = cluster.others(primary);
-        assertThat(primary.log()).contains("could not fork new process", "no node is promoted that lacks WAL up to");
+        assertThat(primary.log()).contains("could not fork new process", "the next primary must have the WAL up to");
         primary.kill();
         Await.condition("the standbys wait for its commits", Cluster.PRIMARY_LIMIT,
                 () -> standbys.stream().anyMatch(node -> node.log().contains("(" + primary + " had WAL up to")),

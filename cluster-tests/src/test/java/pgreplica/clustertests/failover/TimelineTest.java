@@ -197,7 +197,7 @@ class TimelineTest {
             survivors.forEach(node -> marks.put(node.name(), node.logMark()));
             founder.kill();
             var first = Await.value("a survivor promotes itself", Cluster.PRIMARY_LIMIT, () -> survivors.stream()
-                    .filter(node -> node.logSince(marks.get(node.name())).contains(node + " is appointed primary"))
+                    .filter(node -> node.logSince(marks.get(node.name())).contains(node + " is elected primary"))
                     .findFirst(),
                     cluster::describe);
             cluster.isolateCompletely(first);

@@ -101,7 +101,7 @@ class UnhealthyPrimaryTest {
             Files.writeString(mistaken.files().config(), "work_mem = 4MB'\n", StandardOpenOption.APPEND);
             long mark = mistaken.logMark();
             Checks.switchOver(former, mistaken);
-            mistaken.awaitLog(mistaken + " is appointed primary", mark, Cluster.PRIMARY_LIMIT);
+            mistaken.awaitLog(mistaken + " is elected primary", mark, Cluster.PRIMARY_LIMIT);
             var next = Await.value("another node is the primary", LIMIT,
                     () -> cluster.primary().filter(node -> !node.equals(mistaken)), cluster::describe);
             next.sql("create table written ()");

@@ -44,7 +44,7 @@ class ChecklistRecipesTest {
                 first.kill();
                 Await.condition("the log says that a failover is due", Cluster.PRIMARY_LIMIT,
                         () -> cluster.others(first).stream()
-                                .anyMatch(node -> node.log().contains("rule 84: the last primary is waited for")),
+                                .anyMatch(node -> node.log().contains("rule 84: automatic failover is paused")),
                         cluster::describe);
                 assertThat(cluster.primary()).isEmpty();
                 paused.getLast().followOn(cluster, cluster.others(first).getFirst());

@@ -38,7 +38,7 @@ class OverviewTest {
             awaitRow(left, dead + ",standby,streaming,\\d+,0 bytes,");
 
             dead.kill();
-            awaitRow(left, dead + ",,unreachable,\\d+,,not heard for \\d+ s");
+            awaitRow(left, dead + ",,unreachable,\\d+,,last seen \\d+ s ago");
             awaitRow(left, primary + ",primary,primary,\\d+,,one more failure leaves no majority");
             var problems = "select setting from pg_replica.check() where not ok";
             Await.condition("check() has one problem", LIMIT,

@@ -95,7 +95,7 @@ class QuorumMembersTest {
             forgetful.wipeState();
             forgetful.start();
             n1.awaitLog("removing voter " + forgetful, mark, LIMIT);
-            n1.awaitLog(forgetful + " has the log and becomes a voter", mark, LIMIT);
+            n1.awaitLog(forgetful + " has joined, and votes from now on", mark, LIMIT);
             writer.awaitRowAfter(System.nanoTime(), node -> true, LIMIT);
             writer.awaitRows(20);
             assertThat(n1.logSince(mark)).doesNotContain("commits wait for no standby");

@@ -127,7 +127,7 @@ class OrderlyStopTest {
             former.sql("app", "insert into late select generate_series(1, 300000)");
             ProcessTable.signal("TERM", former.processes().stream().map(ProcessTable.Entry::pid).toList());
             // PostgreSQL's shutdown waits for a WAL sender that cannot send its last message.
-            if (standbysLag) former.awaitLog("no node is promoted that lacks WAL", 0, LIMIT);
+            if (standbysLag) former.awaitLog("the next primary must have the WAL", 0, LIMIT);
             cluster.others(former).forEach(Node::thaw);
             awaitDown(former);
             assertThat(Exec.run(former.command("pg_controldata", former.files().data().toString())))

@@ -108,7 +108,7 @@ public class FormerReleaseTest {
             var second = cluster.others(primary).getLast();
             long mark = primary.logMark();
             first.stop();
-            primary.awaitLog("no node is promoted that lacks WAL up to", mark, LIMIT);
+            primary.awaitLog("the next primary must have the WAL up to", mark, LIMIT);
 
             cluster.install(former);
             first.start();

@@ -1,5 +1,7 @@
 package pgreplica.node.consensus;
 
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.Predicate;
 import pgreplica.base.Invariant;
@@ -8,10 +10,12 @@ import pgreplica.base.VoterId;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.ClusterState;
 import pgreplica.cluster.RequiredWal;
+import pgreplica.cluster.SyncSet;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.Texts;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
@@ -45,8 +49,10 @@ public final class Consensus {
             Invariant.check(!releasesLease || turn.fence.untilMillis() == 0,
                     "a lease is given up behind a closed fence");
         var step = Raft.step(turn.raft, turn.now, input);
+        // A node that starts or returns catches up on entries that the others have logged when they were new.
+        boolean isNews = turn.raft.leader().isPresent() && turn.applied.term().equals(step.state().term());
         turn.raft = step.state();
-        for (var output : step.outputs()) carryOut(turn, output);
+        for (var output : step.outputs()) carryOut(turn, output, isNews);
     }
 
     /**
@@ -139,7 +145,7 @@ public final class Consensus {
         return false;
     }
 
-    private static void carryOut(Turn turn, Output output) {
+    private static void carryOut(Turn turn, Output output, boolean isNews) {
         switch (output) {
             case Output.PersistBallot(var ballot) -> turn.act(new Action.PersistBallot(ballot));
             case Output.PersistEntries(var entries) -> turn.act(new Action.PersistEntries(entries));
@@ -152,7 +158,7 @@ public final class Consensus {
                 else OwnWal.seal(turn);
             }
             case Output.CloseFence() -> Lease.closeForOthers(turn);
-            case Output.Committed(var entry) -> apply(turn, entry);
+            case Output.Committed(var entry) -> apply(turn, entry, isNews);
             case Output.SnapshotInstalled(var image) -> {
                 turn.cluster = (ClusterState) image.snapshot();
                 turn.applied = image.last();
@@ -174,34 +180,60 @@ public final class Consensus {
             turn.act(new Action.AllowDecoding(wal.end()));
         boolean renewed = before.filter(it -> it.timeline().equals(wal.timeline()) && it.stopped() == wal.stopped())
                 .isPresent();
-        if (renewed && (hasSlots || turn.settings.witness())) return;
-        turn.log("no node is promoted that lacks WAL up to " + wal.end() + " on timeline " + wal.timeline());
+        if (!wal.primary().equals(turn.self()) || renewed && hasSlots) return;
+        var behind = standbysWithout(turn, wal);
+        boolean isPlanned = turn.handover().isPresent() || turn.leaving.isToldToStop() || behind.isEmpty();
+        turn.log((isPlanned ? "so that no commit is lost, "
+                : Texts.list(behind) + " cannot be promoted before catching up: ")
+                + "the next primary must have the WAL up to " + wal.end() + " on timeline " + wal.timeline());
     }
 
-    private static void apply(Turn turn, Entry entry) {
+    /** The end of a planned change of the primary, and a loss that an operator accepts, have lines of their own. */
+    private static void walIsNotRequired(Turn turn, Optional<RequiredWal> before) {
+        if (before.filter(wal -> wal.primary().equals(turn.self()) && standbysWithout(turn, wal).isEmpty()).isPresent())
+            turn.log("all standbys have caught up, and can be promoted");
+    }
+
+    private static List<NodeId> standbysWithout(Turn turn, RequiredWal wal) {
+        var behind = new ArrayList<NodeId>();
+        for (var node : Membership.standbys(turn)) {
+            var reached = turn.peer(node).reached();
+            if (!wal.isMetBy(reached.timeline(), reached.end())) behind.add(node);
+        }
+        return behind;
+    }
+
+    private static String words(SyncSet sync) {
+        if (!sync.waits()) return "replication is asynchronous: commits wait for no standby";
+        var nodes = new ArrayList<NodeId>();
+        for (var member : sync.members()) nodes.add(member.node());
+        return "replication is synchronous: each commit is stored on " + (sync.standbys() + 1) + " of the nodes "
+                + Texts.list(nodes);
+    }
+
+    private static void apply(Turn turn, Entry entry, boolean isNews) {
         turn.applied = entry.position();
         if (!(entry.payload() instanceof Payload.Application(var command))) return;
         if (!(command instanceof ClusterCommand decision)) return;
         var before = turn.cluster.required();
         turn.cluster = turn.cluster.apply(entry.position(), decision);
-        // A node that starts applies old entries again; they were logged when they were new.
-        if (!entry.position().term().equals(turn.term())) return;
+        if (!isNews) return;
         switch (decision) {
-            case ClusterCommand.CompleteFounding() -> turn.log("all founding nodes have joined");
+            case ClusterCommand.CompleteFounding() -> turn.log("all nodes of the new cluster have joined");
             case ClusterCommand.Appoint appoint ->
-                turn.log(appoint.node() + " is appointed primary on timeline " + appoint.timeline() + ": "
+                turn.log(appoint.node() + " is elected primary on timeline " + appoint.timeline() + ": "
                         + appoint.why());
             case ClusterCommand.RecordFork(var timeline, var parent, var fork) ->
                 turn.log("timeline " + timeline
-                        + (parent.equals(timeline) ? " has ended" : " left timeline " + parent) + " at " + fork);
-            case ClusterCommand.SetSync(var sync) -> turn.log(sync.waits() ? "commits wait for " + sync
-                    : "commits wait for no standby");
+                        + (parent.equals(timeline) ? " has ended" : " branched off timeline " + parent) + " at "
+                        + fork);
+            case ClusterCommand.SetSync(var sync) -> turn.log(words(sync));
             case ClusterCommand.SetPaused(var paused) -> turn.log("automatic failover is " + (paused
-                    ? "paused: nobody takes over from the primary by itself"
+                    ? "paused: no standby is promoted until pg_replica.resume()"
                     : "on"));
             case ClusterCommand.RequireWal(var required) -> {
                 if (required.isPresent()) walIsRequired(turn, required.get(), before);
-                else turn.log("no position in the WAL is required for a promotion any more");
+                else walIsNotRequired(turn, before);
             }
             case ClusterCommand.FollowAnother _ -> turn.log("the cluster follows another one from now on");
             case ClusterCommand.StandAlone _ ->

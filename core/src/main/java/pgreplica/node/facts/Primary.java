@@ -124,16 +124,16 @@ public final class Primary {
             case FOLLOWS_CLUSTER -> "the cluster follows another one";
             case NOT_LEADER -> turn.leaderNode().isEmpty() ? Membership.whyNoLeader(turn, forPeople)
                     : "this node is not the primary; the leader is " + turn.leaderNode().get();
-            case NOT_APPOINTED -> "this node leads, but is not a primary appointed for its timeline";
+            case NOT_APPOINTED -> "this node is the Raft leader, but not the elected primary";
             case NOT_REACHED -> "fewer than " + turn.cluster.sync().standbys()
-                    + " synchronous standbys have received where this primary took over";
-            case FORK_NOT_RECORDED -> "the timeline's beginning is not recorded by a majority yet";
+                    + " synchronous standbys have caught up with this new primary";
+            case FORK_NOT_RECORDED -> "a majority has not recorded the new timeline yet";
             case SYNC -> turn.cluster.sync().waits() ? "synchronous_standby_names has not taken effect yet"
                     : "pg_replica.sync_mode is quorum, and no quorum of standbys streams yet";
             case REPLACED -> FollowedCluster.replacedBy(turn).get();
             case HANDS_OVER -> "the primary is switching over to " + turn.handover().get().target();
             case SHUTS_DOWN -> "the server shuts down";
-            case EARLIER_LEASE -> "an earlier primary's lease may still run";
+            case EARLIER_LEASE -> "the former primary's lease has not expired yet";
             case PRIORITY_ZERO -> "its priority is 0: it hands over as soon as another node has its data";
             case LEASE_RAN_OUT -> Membership.NO_MAJORITY;
         };

@@ -64,9 +64,9 @@ public final class VoterAdmission {
             change(turn, configuration.without(former.get()),
                     "removing voter " + node + " that lost its Raft state, to admit it anew");
         } else if (learner.isEmpty()) {
-            change(turn, configuration.withLearner(speaks), "admitting " + node + " as a learner");
+            change(turn, configuration.withLearner(speaks), "adding " + node + ", which copies the Raft log first");
         } else if (learner.get().equals(speaks)) {
-            change(turn, configuration.withVoter(speaks), node + " has the log and becomes a voter");
+            change(turn, configuration.withVoter(speaks), node + " has joined, and votes from now on");
         } else {
             change(turn, configuration.without(learner.get()),
                     "removing learner " + node + " that lost its Raft state");

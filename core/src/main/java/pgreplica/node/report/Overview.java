@@ -48,7 +48,9 @@ final class Overview {
         if (turn.leaderNode().equals(Optional.of(node))) {
             String risk = Redundancy.of(turn).risk();
             if (!risk.isEmpty()) notes.add(risk);
-            if (turn.cluster.paused()) notes.add("failover is paused");
+            // Without a primary, the leader's reason says what the cluster waits for, such as the end of the pause.
+            boolean isExplained = Primary.node(turn).isEmpty() && !reason.isEmpty();
+            if (turn.cluster.paused() && !isExplained) notes.add("failover is paused");
         }
         var waiting = turn.restarts.server(node).waiting();
         if (!waiting.isEmpty()) notes.add("pending restart: " + Texts.list(waiting));
@@ -78,8 +80,8 @@ final class Overview {
         if (peer.status().isEmpty() || !Membership.oneWay(turn, node).isEmpty()) return reason;
         long seconds = Division.quotient(turn.now - peer.heardAtMillis(), 1000);
         long minutes = Division.quotient(seconds, 60);
-        return "not heard for " + (seconds < 120 ? seconds + " s"
-                : minutes < 120 ? minutes + " min" : Division.quotient(minutes, 60) + " h");
+        return "last seen " + (seconds < 120 ? seconds + " s"
+                : minutes < 120 ? minutes + " min" : Division.quotient(minutes, 60) + " h") + " ago";
     }
 
     private static String joined(List<String> notes) {

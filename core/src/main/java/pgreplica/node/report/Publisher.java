@@ -213,9 +213,9 @@ public final class Publisher {
         var peer = turn.peer(node);
         String oneWay = Membership.oneWay(turn, node);
         if (!oneWay.isEmpty()) return oneWay;
-        if (peer.status().isEmpty()) return "it was not heard since this node started";
+        if (peer.status().isEmpty()) return "it was not seen since this node started";
         String last = peer.status().get().reason();
-        return "not heard for " + (turn.now - peer.heardAtMillis()) + " ms"
+        return "last seen " + (turn.now - peer.heardAtMillis()) + " ms ago"
                 + (last.isEmpty() ? "" : "; before that: " + last);
     }
 

@@ -109,8 +109,8 @@ public final class FormerPrimary {
         for (var step : ancestry.steps()) {
             if (step.timeline().equals(timeline)) fork = step.end().get();
         }
-        String why = "timeline " + latest.timeline() + " was given to " + latest.node()
-                + ", and this server ended as the primary on timeline " + timeline;
+        String why = latest.node() + " has taken over on timeline " + latest.timeline()
+                + ", and this node was the primary on timeline " + timeline;
         if (!cannotCut && fork.isAfter(Lsn.ZERO)) {
             turn.log("starting from " + fork + ", where the cluster left timeline " + timeline + ": " + why);
             // This incarnation may end at the fork from now on, even if it has reported a later position (A9).

@@ -240,10 +240,10 @@ public final class OwnServer {
                     && turn.handover().filter(begun -> begun.cause() == Cause.OTHER_SITE).isPresent();
             if (!planned) restart(turn, true, "the cluster follows another one");
         } else if (superseded) {
-            restart(turn, true, "timeline " + latest.get().timeline() + " was given to " + latest.get().node()
-                    + ", this primary is on timeline " + timeline);
+            restart(turn, true, latest.get().node() + " takes over on timeline " + latest.get().timeline()
+                    + ", and this node was the primary on timeline " + timeline);
         } else if (never) {
-            restart(turn, true, "Postgres was promoted to timeline " + timeline + " without an appointment");
+            restart(turn, true, "Postgres was promoted to timeline " + timeline + " without being elected");
         } else if (turn.cluster.following() == Following.ENDS && turn.knowsWhatWasDecided()) {
             restart(turn, true,
                     "an operator called promote_cluster(), and the next primary needs a timeline of its own");
@@ -251,7 +251,7 @@ public final class OwnServer {
     }
 
     public static void restart(Turn turn, boolean immediate, String why) {
-        turn.log((turn.leaving.stopWaits() ? "stopping Postgres: " : "restarting Postgres as a standby: ") + why);
+        turn.log((turn.leaving.stopWaits() ? "stopping PostgreSQL: " : "restarting as a standby: ") + why);
         Lease.close(turn, why);
         turn.operation = PendingOperation.restart(Event.Work.NONE, turn.now);
         turn.act(Action.Restart.of(immediate, why));

@@ -118,7 +118,8 @@ public final class HandoverBench {
         var closed = lastLogged(former, "writes are refused here");
         var shutdown = lastLogged(former, " down, so that its WAL ends")
                 .flatMap(_ -> lastLogged(former, "received fast shutdown request"));
-        var elected = lastLogged(next, " is appointed primary");
+        // Releases before 1.7.0 say "appointed".
+        var elected = lastLogged(next, " is elected primary").or(() -> lastLogged(next, " is appointed primary"));
         var opened = lastLogged(next, "writes are accepted here");
         var checkpoint = lastLogged(former, "checkpoint starting: shutdown");
         between(closed, opened, "pause: from the closed fence to the open one", note);
