@@ -31,8 +31,6 @@
 #include "settings/settings.h"
 #include "state/wake.h"
 
-bool pgr_fence_function_has_written PGR_HOT_DATA = false;
-
 void
 pgr_fence_reset(void)
 {

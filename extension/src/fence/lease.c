@@ -22,6 +22,7 @@
 
 PgrFenceShared *pgr_fence PGR_HOT_DATA = NULL;
 int pgr_fence_refusal PGR_HOT_DATA = 0;
+bool pgr_fence_function_has_written PGR_HOT_DATA = false;
 
 /* The client of this session may take the server for the primary. */
 static bool known_as_primary = false;
