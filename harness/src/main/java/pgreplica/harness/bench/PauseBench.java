@@ -23,6 +23,7 @@ import pgreplica.harness.PlainReplication;
 /** The pause of the same writers in a switchover, in a crash, and when servers without the extension change roles. */
 public final class PauseBench {
     private static final Duration LIMIT = Duration.ofSeconds(60);
+    private static final Duration IDLE = Duration.ofSeconds(10);
 
     /** How the primary changes. The cases take turns. */
     public enum Case { switchover, crash, plain }
@@ -54,8 +55,32 @@ public final class PauseBench {
             for (bench.run = 1; bench.run <= runs; bench.run++) {
                 if (cases.contains(Case.switchover)) bench.switchover("switchover", ours);
                 if (other != null) bench.switchover("switchover with " + beside.get(), other);
-                if (cases.contains(Case.crash)) bench.crash(ours);
+                if (cases.contains(Case.crash)) bench.crash("crash", ours);
                 if (plain != null) bench.stopAndPromote(plain);
+            }
+            bench.pauses.forEach((what, all) -> report.add(new Statistics(what, "ms", all)));
+        }
+        return report;
+    }
+
+    /** Clusters with pg_replica.raft_tls and without it: their memory while idle, then their pauses in turns. */
+    public static Report ofRaftTls(int runs, String syncMode, String version) {
+        var report = new Report("raft-tls", version);
+        report.condition("sync_mode", syncMode);
+        report.condition("client", LibpqWriters.DESCRIPTION);
+        try (var writers = new LibpqWriters();
+                var on = servers(version, false).syncMode(syncMode).untraced().set("pg_replica.raft_tls", "on").start();
+                var off = servers(version, false).syncMode(syncMode).untraced().start()) {
+            var sides = List.of(Map.entry("on", on), Map.entry("off", off));
+            for (var side : sides) {
+                var costs = FootprintBench.ofEachNode(side.getValue(), IDLE);
+                report.add(new Statistics("private memory of an idle node, " + side.getKey(), "MiB",
+                        costs.stream().map(FootprintBench.Cost::privateMemory).toList()));
+            }
+            var bench = new PauseBench(writers);
+            for (bench.run = 1; bench.run <= runs; bench.run++) {
+                for (var side : sides) bench.switchover("switchover, " + side.getKey(), side.getValue());
+                for (var side : sides) bench.crash("crash, " + side.getKey(), side.getValue());
             }
             bench.pauses.forEach((what, all) -> report.add(new Statistics(what, "ms", all)));
         }
@@ -88,9 +113,9 @@ public final class PauseBench {
                 what + ": PostgreSQL's promotion", this::note);
     }
 
-    private void crash(Cluster cluster) {
+    private void crash(String what, Cluster cluster) {
         var primary = prepare(cluster);
-        measure("crash", cluster, primary, primary::kill);
+        measure(what, cluster, primary, primary::kill);
         primary.start();
         settle(cluster);
     }
