@@ -70,9 +70,9 @@ public final class BenchCommand {
     @Command(name = "failover", mixinStandardHelpOptions = true, description = "From a fault to the first commit.")
     static final class Failover extends Measurement {
         @Option(names = "--case", required = true, split = ",", paramLabel = "CASE",
-                description = "crash, postmaster, worker, silent, freeze or request; or a list of switchover-lag, "
-                        + "crash-lag, reconnect, gone, summarizer, cpu-limit, process-limit and many-files; or site, "
-                        + "which is all of these eight")
+                description = "crash, postmaster, worker, silent, freeze, request or zone; or a list of "
+                        + "switchover-lag, crash-lag, reconnect, gone, summarizer, cpu-limit, process-limit and "
+                        + "many-files; or site, which is all of these eight")
         private List<String> cases;
 
         @Spec
