@@ -382,8 +382,10 @@ pgr_install_write(PgrInstallation *it, StringInfo by_hand)
 	if (it->n_settings > 0 && pgr_settings_may_alter_system())
 	{
 		pgr_auto_conf_change(it->settings, it->n_settings);
+		/* The statement is not logged, because that of join() can have the secret. */
 		ereport(LOG, (errmsg("pg_replica has written settings that take effect at the next restart"),
-					  errdetail("Until then, a reload reports them as errors in the file. That needs no action.")));
+					  errdetail("Until then, a reload reports them as errors in the file. That needs no action."),
+					  errhidestmt(true), errhidecontext(true)));
 	}
 	else if (it->n_settings > 0)
 		describe_settings(it, by_hand);
