@@ -89,7 +89,7 @@ class HealthCheckTest {
     /** How often a primary gave up its place. An election on a busy machine, for want of heartbeats, does not count. */
     private static long handovers(Cluster cluster) {
         return cluster.nodes().stream().flatMap(node -> node.log().lines())
-                .filter(line -> line.contains("writes are refused here: the primary is switching over to ")).count();
+                .filter(line -> line.contains("writes are refused here: the primary is handing over to ")).count();
     }
 
     /** A health check that never ends is not waited for either. */

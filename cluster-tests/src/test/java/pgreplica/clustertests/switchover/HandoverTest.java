@@ -103,7 +103,7 @@ class HandoverTest {
                 cluster.others(former).forEach(Quorums::stopReceiving);
                 open.query("commit", LIMIT);
             }
-            former.awaitLog("writes are refused here: the primary is switching over", 0, LIMIT);
+            former.awaitLog("writes are refused here: the primary is handing over", 0, LIMIT);
             assertThat(SentStatement.send(former, "insert into counted values (2)").await())
                     .as("a write that has waited for a handover that is given up")
                     .isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);

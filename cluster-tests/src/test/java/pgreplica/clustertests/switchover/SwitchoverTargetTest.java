@@ -96,7 +96,7 @@ class SwitchoverTargetTest {
             assertThatThrownBy(
                     () -> primary.sql("postgres", "select pg_replica.switchover('" + late + "')", LIMIT))
                     .hasMessageContainingAll("does not catch up", "the primary goes on");
-            assertThat(primary.logSince(mark)).doesNotContain("the primary is switching over");
+            assertThat(primary.logSince(mark)).doesNotContain("the primary is handing over");
 
             late.thaw();
             Checks.switchOver(primary, late);

@@ -131,7 +131,8 @@ public final class Primary {
             case SYNC -> turn.cluster.sync().waits() ? "synchronous_standby_names has not taken effect yet"
                     : "pg_replica.sync_mode is quorum, and no quorum of standbys streams yet";
             case REPLACED -> FollowedCluster.replacedBy(turn).get();
-            case HANDS_OVER -> "the primary is switching over to " + turn.handover().get().target();
+            // packaging/kubernetes/label, also that of former releases, looks for "handing over" in the HTTP answer.
+            case HANDS_OVER -> "the primary is handing over to " + turn.handover().get().target() + " in a switchover";
             case SHUTS_DOWN -> "the server shuts down";
             case EARLIER_LEASE -> "the former primary's lease has not expired yet";
             case PRIORITY_ZERO -> "its priority is 0: it hands over as soon as another node has its data";

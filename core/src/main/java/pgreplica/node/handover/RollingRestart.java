@@ -228,7 +228,7 @@ public final class RollingRestart {
                 if (isBegun(request)) Requests.keep(turn, key, request.handingOver(turn.now));
             }
             turn.restarts = turn.restarts.with(Optional.of(round.told(turn.now, 0)));
-            turn.log("restart on request: switching over to " + target.get());
+            turn.log("restart on request: handing over to " + target.get() + " in a switchover");
             Preparation.begin(turn, Cause.RESTART, target.get());
         } else if (isOverdue(turn, round)) {
             end(turn, false, turn.self() + " " + obstacle(turn, turn.self()).orElse(""));
