@@ -72,7 +72,7 @@ class PackagingTest {
     void compositionAndManifestFitTheImage() throws IOException {
         var copied = Pattern.compile("(?m)^COPY (packaging/\\S+) ")
                 .matcher(Files.readString(ROOT.resolve(DOCKERFILE))).results().map(found -> found.group(1)).toList();
-        assertThat(copied).hasSize(7).allSatisfy(file -> assertThat(ROOT.resolve(file)).isExecutable());
+        assertThat(copied).hasSize(8).allSatisfy(file -> assertThat(ROOT.resolve(file)).isExecutable());
         var version = first(DOCKERFILE, "ARG PG=(\\d+)");
         assertThat(first(DOCKERFILE, "ARG BASE=(.*)").replace("${PG}", version))
                 .isEqualTo(first(COMPOSITION, "BASE: (.*)"));
