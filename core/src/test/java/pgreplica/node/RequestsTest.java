@@ -173,7 +173,8 @@ class RequestsTest {
         cluster.give("n1", request(1, "failover"));
         assertThat(cluster.last("n1", Action.SetLease.class).orElseThrow())
                 .satisfies(lease -> assertThat(lease.untilMillis()).isZero())
-                .satisfies(lease -> assertThat(lease.why()).isEqualTo("the primary is handing over to n2 in a switchover"));
+                .satisfies(lease -> assertThat(lease.why())
+                        .isEqualTo("the primary is handing over to n2 in a switchover"));
         cluster.run(900);
         assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
         cluster.member("n2").confirms = flushed -> flushed;
