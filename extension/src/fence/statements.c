@@ -236,7 +236,9 @@ process_utility(PlannedStmt *planned, const char *query, bool read_only_tree, Pr
 				ParamListInfo params, QueryEnvironment *environment, DestReceiver *destination,
 				QueryCompletion *completion)
 {
+	/* The plan must not be read after the statement has run: a ROLLBACK in a procedure frees it. */
 	StatementKind kind = statement_kind(planned->utilityStmt);
+	bool notifies = IsA(planned->utilityStmt, NotifyStmt);
 
 	/* a transaction that has failed accepts no look at settings */
 	if (IsTransactionState())
@@ -263,7 +265,7 @@ process_utility(PlannedStmt *planned, const char *query, bool read_only_tree, Pr
 	if (kind == STATEMENT_ENDS_PREPARED)
 		pgr_commit_prepared_ended();
 	/* NOTIFY writes without an xid, as pg_notify() does */
-	pgr_fence_function_has_written |= IsA(planned->utilityStmt, NotifyStmt);
+	pgr_fence_function_has_written |= notifies;
 }
 
 static PGR_HOT void
