@@ -1,7 +1,15 @@
 import { setTimeout } from 'node:timers/promises';
 import pg from 'pg';
+import { INSUFFICIENT_PRIVILEGE } from './probe.js';
 
 /** @import { Probe } from './probe.js' */
+
+/**
+ * @typedef {object} Session
+ * @property {string} token The commit token that the server has reported last.
+ * @property {boolean} lostInCommit
+ * @property {string | null} [statusAtLoss] The transaction status, if the connection was lost between two statements.
+ */
 
 /** What may stand around a statement: white space, semicolons and comments. */
 const GAP = String.raw`(?:[\s;]|--[^\n]*(?:\n|$)|/\*(?:(?!\*/)[^])*\*/)*`;
@@ -12,7 +20,7 @@ const ROLLBACK = alone('rollback|abort');
 
 /** This is no option of the login, because pg_replica 1.6.0 and PgBouncer would refuse that. */
 const REPORT_TOKENS = `
-    SELECT (SELECT count(*) FROM pg_catalog.pg_proc WHERE proname = 'was_committed')::text AS functions,
+    SELECT pg_catalog.to_regprocedure('pg_replica.was_committed(text)')::text AS function,
         pg_catalog.set_config('pg_replica.report_commit_token', 'on', false)
     WHERE pg_catalog.current_setting('pg_replica.report_commit_token', true) IS NOT NULL`;
 const NEEDS =
@@ -20,8 +28,14 @@ const NEEDS =
     'CREATE EXTENSION pg_replica or ALTER EXTENSION pg_replica UPDATE';
 /** The server reports this in place of a token while a transaction has written nothing. */
 const NOTHING_WRITTEN = 'none';
-/** The server answers within 4 s, unless its own commit waits. */
-const QUESTION = { text: 'SELECT pg_replica.was_committed($1)::text AS answer', query_timeout: 5000 };
+/**
+ * This asks as the login role, which may end the lost session also after ALTER ROLE ... SET role. The server answers
+ * within 4 s, unless its own commit waits.
+ */
+const QUESTION = {
+    text: "SELECT pg_replica.was_committed($1)::text AS answer FROM pg_catalog.set_config('role', 'none', true)",
+    query_timeout: 5000,
+};
 const FIRST_PAUSE_MILLIS = 50;
 const LONGEST_PAUSE_MILLIS = 800;
 
@@ -72,14 +86,21 @@ export class Resolver {
      * @returns {Promise<void>}
      */
     async attach(client) {
+        /** @type {Session} */
         const session = { token: '', lostInCommit: false };
         client.connection.on('parameterStatus', ({ parameterName, parameterValue }) => {
             if (parameterName === 'pg_replica.commit_token') session.token = parameterValue;
         });
-        const { rows } = await client.query(REPORT_TOKENS);
-        if (!Number(rows[0]?.functions) && !this.#warned) {
+        client.once('error', () => {
+            if (Object(client).readyForQuery) session.statusAtLoss = client.getTransactionStatus();
+        });
+        const obstacle = await client.query(REPORT_TOKENS).then(
+            ({ rows }) => (rows[0]?.function ? '' : NEEDS),
+            (error) => (error.code === INSUFFICIENT_PRIVILEGE ? error.message : Promise.reject(error)),
+        );
+        if (obstacle && !this.#warned) {
             this.#warned = true;
-            process.emitWarning(`commits in doubt cannot be resolved: ${NEEDS}`);
+            process.emitWarning(`commits in doubt cannot be resolved: ${obstacle}`);
         }
 
         const query = client.query.bind(client);
@@ -102,7 +123,7 @@ export class Resolver {
     /**
      * @param {any} client
      * @param {(query: pg.Query) => unknown} send
-     * @param {{ token: string, lostInCommit: boolean }} session
+     * @param {Session} session
      * @param {pg.QueryConfig & { query_timeout?: number }} config
      * @returns {Promise<pg.QueryResult>}
      */
@@ -136,9 +157,21 @@ export class Resolver {
         session.lostInCommit = true;
         // After query_timeout the connection is still open.
         client.connection.stream.destroy();
+        if (token === undefined && !(await this.#endedWithoutCommit(session))) throw error;
         if (token === '') throw unknown(token, 'the server has given no commit token', error);
         if (token && token !== NOTHING_WRITTEN && (await this.#wasCommitted(token))) return resultOf('COMMIT');
         throw failure('40001', 'the transaction was not committed', error);
+    }
+
+    /**
+     * Whether it is certain that a transaction has ended uncommitted with a connection that was lost before COMMIT was
+     * sent. There may have been no transaction, and an earlier statement without an answer may have committed it.
+     * @param {Session} session
+     * @returns {Promise<boolean>}
+     */
+    async #endedWithoutCommit({ statusAtLoss, token }) {
+        if (statusAtLoss) return statusAtLoss !== 'I';
+        return token !== '' && token !== NOTHING_WRITTEN && !(await this.#wasCommitted(token));
     }
 
     /** @type {(token: string) => Promise<boolean>} Rejects with SQLSTATE 08007 if there is no answer. */

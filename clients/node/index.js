@@ -4,8 +4,6 @@ import { findPrimary, ignore, Probe, setPassword } from './probe.js';
 import { watch } from './watch.js';
 
 const READ_ONLY = '25006';
-/** A host that reboots and stays the primary has no successor. It answers a TCP keepalive with a reset. */
-const KEEPALIVES = { keepAlive: true, keepAliveInitialDelayMillis: 10_000 };
 
 /**
  * Splits a connection string that names several servers into one configuration for each.
@@ -27,12 +25,7 @@ function servers(config) {
         url.searchParams.set('host', decodeURIComponent(url.hostname.replace(/^\[|]$/g, '')));
         // In pg the string wins over these options also where it has no user, as that of pg_replica.url().
         if (config.user) url.searchParams.set('user', config.user);
-        return {
-            ...(config.keepAlive === undefined && KEEPALIVES),
-            ...config,
-            connectionString: url.href,
-            connectionTimeoutMillis,
-        };
+        return { ...config, connectionString: url.href, connectionTimeoutMillis };
     });
 }
 

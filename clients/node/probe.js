@@ -3,7 +3,7 @@ import pg from 'pg';
 
 export const POLL_MILLIS = 200;
 export const ignore = () => {};
-const INSUFFICIENT_PRIVILEGE = '42501';
+export const INSUFFICIENT_PRIVILEGE = '42501';
 
 /**
  * In pg the connection string wins over this option also where it has no password. A function has no place in it.

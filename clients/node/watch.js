@@ -101,8 +101,8 @@ async function watchSuccessor(clients, logIn, ownTakesWrites) {
             if (!primary) readOnlyAt = now;
             const replaced = before.filter(([, startTime]) => primary && startTime !== primary);
             if (replaced.length === 0) continue;
-            // Unless its promotion was seen, the other server may be one that does not belong to this cluster.
-            if (readOnlyAt < since && (await ownTakesWrites())) {
+            // Unless its promotion was seen during a statement, the other server may not belong to this cluster.
+            if (readOnlyAt < waitingSince(clients, requestOf) && (await ownTakesWrites())) {
                 backoff = MAX_BACKOFF_MILLIS;
                 continue;
             }

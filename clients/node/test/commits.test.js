@@ -97,6 +97,59 @@ test('a COMMIT on a connection that is lost already fails with 40001', async (t)
     await assert.rejects(client.query('COMMIT'), { code: '40001' });
 });
 
+for (const statement of ['COMMIT', 'ROLLBACK; INSERT INTO paid VALUES (:id)']) {
+    test(`after ${statement} no transaction is open, so a COMMIT on a lost connection gives no 40001`, async (t) => {
+        const { client, id, rows } = await transaction(t);
+        await client.query(statement.replace(':id', `'${id}'`));
+        client.connection.stream.destroy();
+        await once(client, 'error');
+        await assert.rejects(client.query('COMMIT'), /not queryable/);
+        assert.equal(await rows(), 1);
+    });
+}
+
+for (const statement of ['COMMIT', 'COMMIT AND CHAIN']) {
+    test(`a COMMIT that is queued behind a lost ${statement} gives no 40001`, async (t) => {
+        const { client, relay, rows } = await transaction(t);
+        relay.loses = 'answer';
+        const first = client.query(statement).catch(() => {});
+        await assert.rejects(client.query('COMMIT'), /Connection terminated/);
+        await first;
+        assert.equal(await rows(), 1);
+    });
+}
+
+test('a COMMIT after a lost statement that has both written and committed gives no 40001', async (t) => {
+    const { client, relay } = await transaction(t);
+    await client.query('ROLLBACK AND CHAIN');
+    relay.loses = 'answer';
+    await assert.rejects(client.query("INSERT INTO paid VALUES ('both'); COMMIT"));
+    await assert.rejects(client.query('COMMIT'), /not queryable/);
+    assert.equal((await direct.query("SELECT FROM paid WHERE id = 'both'")).rowCount, 1);
+});
+
+test('a COMMIT after a lost statement gives 40001 if the server denies the commit', async (t) => {
+    const { client, relay, rows } = await transaction(t);
+    relay.loses = 'answer';
+    await assert.rejects(client.query("SELECT 'no commit'"));
+    await assert.rejects(client.query('COMMIT'), { code: '40001' });
+    assert.equal(await rows(), 0);
+});
+
+test('resolves for a user with SET role who may not read pg_proc', async (t) => {
+    const { client, relay } = await transaction(t, { resolveTimeoutMillis: 10_000 }, 'hardened');
+    assert.equal((await client.query('SELECT current_user')).rows[0].current_user, 'payer');
+    await client.query('NOTIFY paid');
+    relay.loses = 'request';
+    await assert.rejects(client.query('COMMIT'), { code: '40001' });
+});
+
+test('a user who may not turn the tokens on gets a warning, and a connection', async (t) => {
+    const warnings = t.mock.method(process, 'emitWarning', () => {});
+    await transaction(t, {}, 'locked');
+    assert.match(`${warnings.mock.calls[0].arguments[0]}`, /permission denied for function set_config/);
+});
+
 test('a session that the server ends during COMMIT gives 40001', async (t) => {
     const first = await transaction(t);
     const { client } = await transaction(t);

@@ -1,6 +1,6 @@
 // CLUSTER_URL names the servers of a running cluster, with a user and a password. ./dev clients starts one.
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import net from 'node:net';
 import { test } from 'node:test';
@@ -122,15 +122,49 @@ test('ends a loop over a query stream whose connection is lost', { timeout: 60_0
     }, /another server/);
 });
 
-test('sends TCP keepalives unless it is told not to', async (t) => {
-    for (const config of [{}, { keepAlive: false }]) {
+test('sends TCP keepalives only if it is told to', async (t) => {
+    for (const config of [{}, { keepAlive: true, keepAliveInitialDelayMillis: 10_000 }]) {
         const client = await poolOf(t, hosts, config).connect();
         const port = Object(client.connection.stream).localPort.toString(16).toUpperCase().padStart(4, '0');
         // The sixth column of an established socket is its timer, and 02 is that for keepalives.
         const timed = new RegExp(`^ *\\d+: \\w+:${port} \\S+ 01 \\S+ 02:`, 'm');
         const sends = timed.test(readFileSync('/proc/net/tcp', 'utf8'));
         client.release();
-        assert.equal(sends, config.keepAlive !== false);
+        assert.equal(sends, config.keepAlive === true);
+    }
+});
+
+test('keeps a listener if a listed standby is promoted outside of the cluster', { timeout: 60_000 }, async (t) => {
+    const [host, port] = (await session(poolOf(t, hosts))).server.split(':');
+    const events = new EventEmitter();
+    const own = await listen(t, '127.0.0.1', (socket) => {
+        events.emit('asked');
+        socket.pipe(net.connect(Number(port), host)).pipe(socket);
+    });
+    let standby = 'on';
+    // This relay poses as another server, since it replaces each statement with one that has the wanted answer.
+    const other = await listen(t, '127.0.0.1', (socket) => {
+        const far = net.connect(Number(port), host).unref();
+        far.pipe(socket);
+        socket.on('end', () => far.end());
+        socket.on('data', (bytes) => {
+            if (!/in_hot_standby|start_time/.test(`${bytes}`)) return far.write(bytes);
+            const query = Buffer.from(`Q____SELECT '${standby}' AS in_hot_standby, 'other' AS at\0`);
+            query.writeInt32BE(query.length - 1, 1);
+            events.emit('polled');
+            return far.write(query);
+        });
+    });
+    const listener = await poolOf(t, [`127.0.0.1:${own}`, `127.0.0.1:${other}`]).connect();
+    try {
+        await session(listener);
+        listener.on('notification', () => {});
+        for (let polls = 0; polls < 3; polls++) await once(events, 'polled');
+        standby = 'off';
+        await Promise.race([once(events, 'asked'), once(listener, 'error')]);
+        await listener.query('SELECT pg_sleep(1)');
+    } finally {
+        listener.release();
     }
 });
 

@@ -13,6 +13,9 @@ final class CommitQuestion {
             + "CREATE EXTENSION pg_replica or ALTER EXTENSION pg_replica UPDATE";
     /** The server answers within 4 s, unless its own commit waits. */
     private static final String OPTIONS = "ApplicationName=pg-replica-jdbc&socketTimeout=5&readOnly=false";
+    /** This asks as the login role, which may end the lost session also after ALTER ROLE ... SET role. */
+    private static final String QUESTION = "SELECT pg_replica.was_committed(?::text) "
+            + "FROM pg_catalog.set_config('role', 'none', true)";
     private static final long FIRST_PAUSE_MILLIS = 50;
     private static final long LONGEST_PAUSE_MILLIS = 800;
 
@@ -54,8 +57,7 @@ final class CommitQuestion {
     }
 
     private boolean ask(String token) throws SQLException {
-        try (var connection = new Driver().connect(url, login);
-                var question = connection.prepareStatement("SELECT pg_replica.was_committed(?::text)")) {
+        try (var connection = new Driver().connect(url, login); var question = connection.prepareStatement(QUESTION)) {
             question.setString(1, token);
             try (var answer = question.executeQuery()) {
                 answer.next();

@@ -76,6 +76,7 @@ final class ResolvingConnection implements InvocationHandler {
 
     private void commit() throws SQLException {
         boolean hadTransaction = hasTransaction();
+        boolean lostEarlier = real.isClosed();
         // The answer to COMMIT clears the token, and may arrive in part.
         var token = Objects.requireNonNullElse(real.getParameterStatus("pg_replica.commit_token"), "");
         boolean cannotCommit = token.equals(NOTHING_WRITTEN) || real.getTransactionState() == TransactionState.FAILED;
@@ -90,6 +91,8 @@ final class ResolvingConnection implements InvocationHandler {
                 throw new SQLTransactionRollbackException(
                         "the connection was lost, and the transaction was not committed", "40001", lost);
             }
+            // An earlier statement has committed and got no answer. What it did after its COMMIT is not known.
+            if (lostEarlier) throw lost;
         }
     }
 }

@@ -19,8 +19,8 @@ import org.postgresql.core.BaseConnection;
  */
 public final class ResolvingDriver extends Driver {
     /** This is no option of the login, because pg_replica 1.6.0 and PgBouncer would refuse that. */
-    private static final String REPORT_TOKENS = "SELECT (SELECT pg_catalog.count(*) FROM pg_catalog.pg_proc "
-            + "WHERE proname = 'was_committed'), pg_catalog.set_config('pg_replica.report_commit_token', 'on', false) "
+    private static final String REPORT_TOKENS = "SELECT pg_catalog.to_regprocedure('pg_replica.was_committed(text)'), "
+            + "pg_catalog.set_config('pg_replica.report_commit_token', 'on', false) "
             + "WHERE pg_catalog.current_setting('pg_replica.report_commit_token', true) IS NOT NULL";
 
     private final AtomicBoolean warned = new AtomicBoolean();
@@ -44,7 +44,7 @@ public final class ResolvingDriver extends Driver {
     /** A server that cannot resolve commits is still used, as during an upgrade. */
     private void turnOnTokens(Connection connection) throws SQLException {
         try (var statement = connection.createStatement(); var row = statement.executeQuery(REPORT_TOKENS)) {
-            if (!row.next() || row.getInt(1) == 0) warn(CommitQuestion.NEEDS);
+            if (!row.next() || row.getString(1) == null) warn(CommitQuestion.NEEDS);
         } catch (SQLException failure) {
             if (connection.isClosed()) throw failure;
             warn(failure.getMessage());

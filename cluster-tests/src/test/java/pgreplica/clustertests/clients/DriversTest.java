@@ -89,13 +89,36 @@ class DriversTest {
         }
     }
 
+    /** The driver is a stand-in that always fails, and the loop's pauses take no time. */
+    @Test
+    void thePsycopgLoopGivesUp() throws IOException {
+        var drivers = System.getProperty("pgreplica.drivers");
+        assumeTrue(drivers != null, "./dev clients runs this test");
+        var ran = Exec.attempt(List.of(drivers, "python3", "-c", """
+                import random, psycopg
+                from unittest.mock import Mock
+                URL, time = "", Mock()
+                for kind in psycopg.OperationalError, psycopg.errors.QueryCanceled:
+                    psycopg.connect = Mock(side_effect=[kind()] * 1000)
+                    try:
+                %s
+                    except kind:
+                        print(psycopg.connect.call_count)"""
+                .formatted(PrintedClients.blocks(Payers.PAGE, "psycopg").get(1).indent(8))), Map.of(), "", LIMIT);
+        assertThat(ran.output().lines()).containsExactly("120", "1");
+    }
+
     @Test
     @Guards(P11)
     void theNodePackagePassesItsOwnTests() {
         assumeTrue(NODE != null, "./dev clients runs this test");
         try (var cluster = Cluster.of(3).start()) {
             cluster.awaitWhole().awaitPrimary().sql("app", "create extension pg_replica");
-            cluster.awaitPrimary().sql("create database bare");
+            var primary = cluster.awaitPrimary();
+            for (var database : List.of("bare", "hardened", "locked")) primary.sql("create database " + database);
+            primary.sql("hardened", "create extension pg_replica; revoke select on pg_proc from public; "
+                    + "create role payer role app; alter role app in database hardened set role payer");
+            primary.sql("locked", "revoke execute on function set_config from public");
             var tests = Exec.attempt(List.of("npm", "--prefix", NODE, "test"),
                     Map.of("CLUSTER_URL", cluster.awaitWhole().uri()), "", LIMIT);
             assertThat(tests.ok()).as(tests.output()).isTrue();

@@ -26,6 +26,7 @@ import org.springframework.transaction.support.TransactionTemplate;
 import pgreplica.clustertests.clients.LossySockets.LossySocket;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SharedCluster;
+import pgreplica.harness.Await;
 import pgreplica.harness.Node;
 import pgreplica.jdbc.ResolvingDriver;
 
@@ -49,12 +50,15 @@ class ResolvingDriverTest {
         });
         primary.sql("create database resolving");
         primary.sql("resolving", "create extension pg_replica; "
-                + "create table paid (id text unique deferrable initially deferred); grant all on paid to app");
+                + "create table paid (id text unique deferrable initially deferred); grant all on paid to app; "
+                + "create role resolving_payer role app; grant all on paid to resolving_payer; "
+                + "create function pay(text) returns int language sql as 'insert into paid values ($1) returning 1'");
     }
 
     @AfterAll
     static void dropDatabase() {
         primary.sql("drop database resolving with (force)");
+        primary.sql("drop role resolving_payer");
     }
 
     @AfterEach
@@ -177,6 +181,83 @@ class ResolvingDriverTest {
             LossySockets.refuse = true;
             socket.close();
             commitFails("40001");
+        }
+    }
+
+    private void loseTheAnswerTo(String sql) throws SQLException {
+        socket.losesAnswer = true;
+        try (var statement = connection.createStatement()) {
+            assertThatThrownBy(() -> statement.execute(sql)).hasMessageContaining("I/O error");
+        }
+    }
+
+    /** The manual warns of this. */
+    @Test
+    @Guards(P17)
+    void aLostStatementThatWritesAndCommitsIsNotNoticed() throws Exception {
+        begin("resolving", "");
+        query(connection, "select 1");
+        loseTheAnswerTo("insert into paid values ('both'); commit");
+        commitFails("40001");
+        Await.condition("the statement has committed", LIMIT, () -> rows("both") == 1, () -> "it has no row");
+    }
+
+    @Test
+    @Guards(P17)
+    void aCommitAfterALostStatementIsNoSuccess() throws Exception {
+        begin("resolving", "");
+        pay("chained");
+        loseTheAnswerTo("commit and chain; insert into paid values ('after the chain')");
+        commitFails("08003");
+
+        begin("resolving", "");
+        pay("denied");
+        loseTheAnswerTo("select 1");
+        commitFails("40001");
+    }
+
+    @Test
+    @Guards(P17)
+    void aUserNeedNotReadPgProc() throws Exception {
+        primary.sql("resolving", "revoke select on pg_proc from public");
+        try {
+            begin("resolving", "");
+            pay("hardened");
+            socket.losesAnswer = true;
+            connection.commit();
+        } finally {
+            primary.sql("resolving", "grant select on pg_proc to public");
+        }
+    }
+
+    /** The commit waits for another transaction with the same key, so its session is still open at the question. */
+    @Test
+    @Guards(P17)
+    void aSessionWithSetRoleIsEndedToo() throws Exception {
+        begin("resolving", "");
+        pay("role");
+        try (var _ = connection) {
+            begin("resolving", "&resolveTimeout=5&options=-c%20role=resolving_payer");
+            pay("role");
+            connection.setNetworkTimeout(Runnable::run, 200);
+            commitFails("40001");
+        }
+    }
+
+    /** The manual warns of this, and names the remedy. */
+    @Test
+    @Guards(P17)
+    void aHeldCursorThatWritesNeedsACallOfCommitToken() throws Exception {
+        for (var id : new String[] {"held", "held with a token"}) {
+            begin("resolving", "");
+            try (var statement = connection.createStatement()) {
+                statement.execute("declare held cursor with hold for select pay('" + id + "')");
+            }
+            if (!id.equals("held")) query(connection, "select pg_replica.commit_token()");
+            socket.losesAnswer = true;
+            if (id.equals("held")) commitFails("40001");
+            else connection.commit();
+            assertThat(rows(id)).isOne();
         }
     }
 
