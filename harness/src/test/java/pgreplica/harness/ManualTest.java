@@ -210,6 +210,8 @@ class ManualTest {
     private static String messages() throws IOException {
         var sources = files("extension/src", ".c");
         sources.addAll(files("core/src/main", ".java"));
+        // check() shows what this script of the image has written.
+        sources.add(ROOT.resolve("packaging/docker/restore.sh"));
         return text(sources).replaceAll("(?<!\\\\)\"\\s*\\+?\\s*\"", "").replace("\\\"", "\"");
     }
 
