@@ -52,6 +52,7 @@
 	" THEN ($1::inet & netmask::inet) = (address::inet & netmask::inet) END"
 
 #define HBA "pg_hba.conf"
+#define OPTIONS "pg_replica.conninfo_options"
 #define COMMENT "# pg_replica.join() has copied this from the cluster"
 
 typedef struct Copy
@@ -93,6 +94,9 @@ write_copy(void *argument)
 	const char *hba = strncmp(setting->name, HBA, strlen(HBA)) == 0 ? setting->value : NULL;
 	char *obstacle = pgr_trial_of_files(copy->it->directory, pgr_auto_conf_text(present, setting, hba == NULL), hba);
 
+	/* A node logs in to itself with these options, too. */
+	if (strcmp(setting->name, OPTIONS) == 0 && copy->it->options_work && !pgr_install_has_ssl())
+		obstacle = "it demands TLS, and ssl is off on this server";
 	if (obstacle != NULL)
 		ereport(ERROR, (errmsg("%s", obstacle)));
 	if (hba != NULL && !pgr_hba_write(hba))
@@ -245,8 +249,9 @@ differences(const PgrInstallation *it, StringInfo left)
 			continue;
 		if (own != NULL && pgr_session_value(NOBODY_CHOSE, psprintf("%s=%s", name, own)) == NULL)
 			appendStringInfo(left, "    %s: this server has its own value\n", name);
-		else if (strcmp(name, "pg_replica.conninfo_options") == 0 && value[0] != '\0')
-			appendStringInfo(left, "    %s: it can name certificates of another node\n", name);
+		else if (strcmp(name, OPTIONS) == 0 && value[0] != '\0' && !it->options_work)
+			appendStringInfo(left, "    %s: it can name certificates of another node, or does not work from here\n",
+							 name);
 		else if (strcmp(name, "pg_replica.http_listen") == 0 && value[0] != '*' && value[0] != '\0')
 			appendStringInfo(left, "    %s: %s is the address of another node\n", name, value);
 		else

@@ -46,7 +46,9 @@ typedef struct PgrInstallation
 
 	/* install/running_cluster.c: nodes that run without one may have founded no cluster yet */
 	bool has_primary;
-	char *files; /* of a node that runs (shared_settings/own_files.h), or NULL */
+	char *files;		 /* of a node that runs (shared_settings/own_files.h), or NULL */
+	bool options_work;	 /* the options in "files" only demand TLS, and this server has logged in with them */
+	char *in_clear_with; /* a node to which the connection was not encrypted, or NULL */
 
 	/* what the primary's commits wait for */
 	struct
@@ -82,6 +84,9 @@ extern int pgr_install_reach(PgrInstallation *it, bool prove_secret);
 
 /* install/running_cluster.c: what a server with the cluster's data says of itself. */
 extern void pgr_running_cluster_ask(PgrInstallation *it, int *major, uint64 *system_identifier);
+
+/* After that: a setting in the files of that server; empty if it is not there, or not known. */
+extern char *pgr_running_cluster_setting(const PgrInstallation *it, const char *name);
 
 /* install/copied_files.c: paragraphs about what was copied of "files", and what differs still; may be empty. */
 extern char *pgr_copied_files_take(const PgrInstallation *it, bool write);
@@ -154,6 +159,12 @@ extern void pgr_install_write(PgrInstallation *it, StringInfo by_hand);
 
 /* All of it for the operator. */
 extern void pgr_install_describe(const PgrInstallation *it, StringInfo by_hand);
+
+/* Whether this server has ssl = on after its restart. */
+extern bool pgr_install_has_ssl(void);
+
+/* An error if the cluster encrypts all its traffic, and this data node has no certificate. */
+extern void pgr_install_refuse_without_certificate(const PgrInstallation *it);
 
 /* Paragraphs about the access that pgr_install_write() has opened; may be empty. */
 extern char *pgr_install_access(const PgrInstallation *it);

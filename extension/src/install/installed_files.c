@@ -306,6 +306,66 @@ pgr_install_describe(const PgrInstallation *it, StringInfo by_hand)
 						 password_line(it));
 }
 
+/* The files say what holds after the restart, and join() may just have copied the setting into them. */
+bool
+pgr_install_has_ssl(void)
+{
+	const char *ssl = pgr_install_file_setting("ssl");
+	bool is_on = false;
+
+	return parse_bool(ssl != NULL ? ssl : GetConfigOption("ssl", false, false), &is_on) && is_on;
+}
+
+static bool
+cannot_be_followed(const PgrInstallation *it)
+{
+	return !it->witness && !pgr_install_has_ssl() &&
+		   pgr_session_value("SELECT 'yes' WHERE $1 ~ $$\\m(sslmode|channel_binding)\\s*=\\s*'?(require|verify)$$",
+							 pgr_running_cluster_setting(it, "pg_replica.conninfo_options")) != NULL;
+}
+
+/*
+ * Without pg_replica.raft_tls the answer of join() only warns: scripts for earlier releases bring the certificate
+ * between join() and the restart.  If a certificate is here, join() may yet copy ssl = on.
+ */
+void
+pgr_install_refuse_without_certificate(const PgrInstallation *it)
+{
+	bool raft_tls = false;
+
+	(void) parse_bool(pgr_running_cluster_setting(it, "pg_replica.raft_tls"), &raft_tls);
+	if (!raft_tls || !cannot_be_followed(it) || pgr_file_exists(GetConfigOption("ssl_cert_file", false, false)) ||
+		pgr_file_exists(pgr_running_cluster_setting(it, "ssl_cert_file")))
+		return;
+	/* The statement is not logged, because it can have the secret. */
+	REFUSE(errmsg("the nodes of the cluster demand TLS, and ssl is off on this server"),
+		   errdetail("If this server became the primary, no node could stream from it."),
+		   errhint("Do step 1 of \"Encrypt everything\" in security.md of the manual here. Then call join() again."),
+		   errhidestmt(true), errhidecontext(true));
+}
+
+static void
+describe_encryption(const PgrInstallation *it, StringInfo text)
+{
+	const char *why = NULL;
+
+	if (cannot_be_followed(it))
+		appendStringInfoString(text,
+							   "The nodes of the cluster demand TLS, and ssl is off on this server. If it became the "
+							   "primary, no node could stream from it.\nGive it a certificate and the cluster's "
+							   "pg_replica.conninfo_options before the restart: see security.md in the manual.\n\n");
+	else if (forbids_tls(it))
+		why = ", because of sslmode=disable";
+	else if (!pgr_install_has_ssl() && it->files != NULL && it->in_clear_with == NULL)
+		why = " while this server is the primary, because ssl is off";
+	else if (!pgr_install_has_ssl())
+		why = ", because ssl is off";
+	else if (it->in_clear_with != NULL)
+		why = psprintf(", because the connection to %s has no TLS", it->in_clear_with);
+	if (why != NULL)
+		appendStringInfo(text, "Replication will not be encrypted%s: see security.md in the manual.\n\n", why);
+}
+
 /* It says what the files hold, so a second call of found() or join() says it again. */
 char *
 pgr_install_access(const PgrInstallation *it)
@@ -313,9 +373,6 @@ pgr_install_access(const PgrInstallation *it)
 	const char *rules = pgr_install_text_of(HbaFileName);
 	const char *line = rules != NULL ? strstr(rules, HBA_COMMENT "\n") : NULL;
 	const char *addresses = pgr_install_file_setting(ADDRESSES);
-	/* The files say what holds after the restart, and join() may just have copied the setting into them. */
-	const char *ssl = pgr_install_file_setting("ssl");
-	bool has_tls = false;
 	StringInfoData text;
 
 	initStringInfo(&text);
@@ -335,10 +392,8 @@ pgr_install_access(const PgrInstallation *it)
 	if (addresses != NULL && strcmp(addresses, "*") == 0 && strcmp(GetConfigOption(ADDRESSES, false, false), "*") != 0)
 		appendStringInfoString(&text,
 							   "After the restart this server listens on all addresses: " ADDRESSES " = '*'.\n\n");
-	(void) parse_bool(ssl != NULL ? ssl : GetConfigOption("ssl", false, false), &has_tls);
-	if (!it->witness && (!has_tls || forbids_tls(it)))
-		appendStringInfo(&text, "Replication will not be encrypted, because %s: see security.md in the manual.\n\n",
-						 has_tls ? "of sslmode=disable" : "ssl is off");
+	if (!it->witness)
+		describe_encryption(it, &text);
 	return text.data;
 }
 

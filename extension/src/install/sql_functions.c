@@ -401,6 +401,7 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 						 "between all servers, in both directions.")));
 	keeps_data = check_data(it, flag_argument(fcinfo, 2));
 	pgr_existing_files_refuse_former_cluster(it);
+	pgr_install_refuse_without_certificate(it);
 	pgr_migration_prepare(it, false);
 	if (!write)
 		pgr_install_describe(it, &by_hand);

@@ -36,7 +36,10 @@ import pgreplica.harness.run.Exec;
 /** The recipe with which docs/security.md begins, as it is printed, and what is then seen on the network. */
 @Tag("cluster")
 @Tag("turn")
-class EncryptionTest {
+public class EncryptionTest {
+    public static final String OPTIONS = "sslmode=require channel_binding=require";
+    /** A row of the recipe's last command, up to the value of "ssl". */
+    public static final String STREAM = "(?m)^ \\w+ +\\| ";
     private static final String PAGE = "security.md";
     private static final String HOME = "/var/lib/postgresql";
     private static final String IN_CLEAR = "Replication will not be encrypted";
@@ -104,16 +107,87 @@ class EncryptionTest {
                 append(node, nodesSettings());
                 SecretTest.reload(node);
             }
+            assertThat(recipe(4).outputOn(cluster, primary)).as("the last step before the restart")
+                    .doesNotContain(OPTIONS).containsPattern(STREAM + "f");
             recipe(3).followOn(cluster, primary);
             var next = cluster.awaitPrimaryOtherThan(primary);
             cluster.awaitWhole();
             for (var node : cluster.nodes()) awaitEncrypted(cluster, node);
             writer.awaitRows(20).stop();
 
+            assertThat(recipe(4).outputOn(cluster, next)).containsPattern(STREAM + "t")
+                    .doesNotContainPattern(STREAM + "f");
             assertThat(next.sql("select ssl from pg_stat_replication join pg_stat_ssl using (pid)").column(0))
                     .containsExactly("t", "t");
             assertThat(writer.acknowledgedButMissingFrom(next)).isEmpty();
         }
+    }
+
+    @Test
+    @Guards(P12)
+    void joinSaysThatTheClusterHasNoTls() throws IOException {
+        try (var cluster = JoinTest.ordinaryServers(3)) {
+            cluster.startAll();
+            cluster.awaitWhole();
+            var join = JoinTest.joinIn(install(cluster.node("n1"), "found('" + listOf(cluster.nodes()) + "')")) + ")";
+            turnSslOn(cluster, cluster.node("n2"));
+            assertThat(install(cluster.node("n2"), join))
+                    .contains(IN_CLEAR + ", because the connection to n1 has no TLS");
+        }
+    }
+
+    @Test
+    @Guards({P11, P12})
+    void aHostThatIsAddedLaterIsEncryptedToo() throws IOException {
+        try (var cluster = JoinTest.ordinaryServers(5)) {
+            cluster.nodes().forEach(node -> node.launchedBy(Habits.atHome(node)));
+            cluster.startAll();
+            cluster.awaitWhole();
+            var nodes = cluster.nodes().subList(0, 3);
+            var added = cluster.node("n4");
+            for (var node : nodes) turnSslOn(cluster, node);
+            for (var node : nodes) append(node, nodesSettings());
+            var join = JoinTest.joinIn(install(nodes.getFirst(), "found('" + listOf(nodes) + "')")) + ")";
+            for (var node : nodes.subList(1, 3)) install(node, join);
+            nodes.reversed().forEach(node -> node.restart());
+            JoinTest.awaitStates(cluster, "n1 streaming, n2 streaming, n3 streaming");
+            // On a host of its own, the new server would not find the others' certificates.
+            for (var node : nodes) Files.delete(node.files().home().resolve("node.crt"));
+
+            var joinAsFourth = join.replace(listOf(nodes), listOf(cluster.nodes().subList(0, 4)));
+            assertThatThrownBy(() -> install(added, joinAsFourth)).hasMessageContaining("demand TLS");
+            added.awaitLog("Do step 1", 0, LIMIT);
+            assertThat(added.log()).doesNotContain(secretOf(nodes.getFirst()));
+            assertThat(directoryOf(added)).doesNotExist();
+
+            turnSslOn(cluster, added);
+            assertThat(install(added, joinAsFourth)).doesNotContain(IN_CLEAR, "demand TLS", "conninfo_options:");
+            added.restart();
+            JoinTest.awaitStates(cluster, "n1 streaming, n2 streaming, n3 streaming, n4 streaming");
+            assertThat(recipe(4).outputOn(cluster, added)).contains(OPTIONS);
+            assertThat(added.sql("show pg_replica.raft_tls").single()).isEqualTo("on");
+
+            joinsAsBeforeRaftTls(cluster, join.replace(listOf(nodes), listOf(cluster.nodes())));
+        }
+    }
+
+    /** A cluster that only demands TLS admits a server without it, and gives none options that would lock it out. */
+    private static void joinsAsBeforeRaftTls(Cluster cluster, String join) throws IOException {
+        var nodes = cluster.nodes().subList(0, 4);
+        var fresh = cluster.nodes().getLast();
+        for (var node : nodes) node.sql("alter system set pg_replica.raft_tls = off");
+        var rules = Files.readString(fresh.files().hba());
+        assertThat(install(fresh, join)).doesNotContain(IN_CLEAR)
+                .contains("no node could stream from it", "conninfo_options: it demands TLS, and ssl is off");
+
+        for (var node : nodes) {
+            Files.writeString(node.files().hba(), "hostssl all all all trust\n" + Files.readString(node.files().hba()));
+            SecretTest.reload(node);
+            Await.condition(node + " asks for no password", LIMIT,
+                    () -> logIn(node, node, OPTIONS).contains("channel binding required"), node::describe);
+        }
+        Files.writeString(fresh.files().hba(), rules);
+        assertThat(install(fresh, join)).containsPattern("conninfo_options: .*does not work from here");
     }
 
     /** All that the nodes send each other passes the links. The run without the recipe is the control. */
@@ -165,7 +239,7 @@ class EncryptionTest {
         }
     }
 
-    private static Recipe recipe(int block) throws IOException {
+    public static Recipe recipe(int block) throws IOException {
         return Recipe.in(PAGE, "Encrypt everything").get(block);
     }
 
@@ -173,28 +247,29 @@ class EncryptionTest {
         return recipe(1).with(HOME, node.files().home().toString()).steps().stream().map(Recipe.Step::command).toList();
     }
 
-    private static List<String> nodesSettings() throws IOException {
+    public static List<String> nodesSettings() throws IOException {
         return recipe(2).steps().stream().map(Recipe.Step::command).toList();
     }
 
-    private static void append(Node node, List<String> settings) throws IOException {
+    public static void append(Node node, List<String> settings) throws IOException {
         Files.write(node.files().config(), settings, StandardOpenOption.APPEND);
     }
 
-    private static void turnSslOn(Cluster cluster, Node node) throws IOException {
+    public static void turnSslOn(Cluster cluster, Node node) throws IOException {
         recipe(0).with(HOME, node.files().home().toString()).followOn(cluster, node);
         append(node, sslSettings(node));
         SecretTest.reload(node);
         Await.condition(node + " has ssl on", LIMIT, () -> node.sql("show ssl").single().equals("on"), node::describe);
     }
 
-    /** The recipe's last command prints two rows for each of the two other nodes. */
+    /** The recipe's last step prints the options, and two rows for each of the two other nodes. */
     private static void awaitEncrypted(Cluster cluster, Node node) throws IOException {
         var check = recipe(4);
         Await.condition("all connections of " + node + " are encrypted", LIMIT,
                 () -> check.outputOn(cluster, node).lines().filter(line -> line.matches(".*\\| TLSv1.3 +\\| t"))
                         .count() == 4,
                 () -> check.outputOn(cluster, node) + node.describe());
+        assertThat(check.outputOn(cluster, node)).contains(OPTIONS);
     }
 
     private static Path directoryOf(Node node) {
