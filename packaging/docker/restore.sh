@@ -116,6 +116,8 @@ restore_data() {
             password_statement "$PGREPLICA_APPLICATION" /etc/pg_replica-application/password
     } | run_sql "$@"
     mark_as_restored "$(openssl rand -hex 16)" "$source"
+    # The chart of 1.6.0 archives without pg_replica-stanza, which would later take that WAL for another cluster's.
+    [[ -n ${PGREPLICA_BACKUP:-} || $(postgres -C archive_mode "$@") = off ]] || rm "$data/restored"
     allow_replacement
     mv -T "$data" "$final"
     sync "${final%/*}"
