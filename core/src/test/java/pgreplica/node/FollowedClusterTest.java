@@ -563,6 +563,19 @@ class FollowedClusterTest {
         assertThat(cluster.log).anyMatch(line -> line.contains("rule 23"));
     }
 
+    /** The first site returns, and does not find the new primary here. */
+    @Test
+    void checkReportsThatBothSitesAcceptWrites() {
+        assertThat(problemWithOtherCluster()).as("another database").isEmpty();
+        follow();
+        assertThat(ask("n2", "promote_cluster", "allow_loss").ok()).isTrue();
+        cluster.run(2000);
+        assertThat(problemWithOtherCluster()).isEqualTo("both sites accept writes");
+        other.up = false;
+        cluster.run(2000);
+        assertThat(problemWithOtherCluster()).isEmpty();
+    }
+
     @Test
     void aRequestThatNeedsAPrimaryIsRefused() {
         follow();

@@ -111,6 +111,12 @@ public final class FollowedCluster {
         return Optional.empty();
     }
 
+    /** Whether this cluster and the other one each have a primary that accepts writes to the same database. */
+    public static boolean bothTakeWrites(Turn turn) {
+        return isReached(turn) && turn.other.cluster().systemIdentifier() == turn.observed.systemIdentifier()
+                && Primary.takingWrites(turn).isPresent();
+    }
+
     /** A node that still receives WAL from the other cluster after promote_cluster(): its report can change. */
     public static Optional<NodeId> receiver(Turn turn) {
         if (turn.cluster.following() != Following.ENDS) return Optional.empty();

@@ -139,6 +139,11 @@ public final class Checks {
                             + "lost, call pg_replica.promote_cluster().");
         }
         String confusion = FollowedCluster.confusion(turn).orElse("");
+        if (confusion.isEmpty() && FollowedCluster.bothTakeWrites(turn)) {
+            return row("other cluster", other.words(), "both sites accept writes",
+                    "Stop the applications at one site. At the site that was taken over, correct "
+                            + "pg_replica.other_cluster on all nodes, so that it refuses writes.");
+        }
         return row("other cluster", FollowedCluster.isReached(turn) ? other.words() : "", confusion,
                 confusion.isEmpty() ? ""
                         : "Name the servers of the other site only, and found that one on a fresh initdb.");
