@@ -62,13 +62,27 @@ pgr_other_server(int place, PgrOtherServer *server)
 	return exists;
 }
 
+/* True also where libpq is missing: the attempt to connect says so. */
+static bool
+can_be_parsed(const char *conninfo)
+{
+	PgrLibpqOption *(*parse)(const char *, char **) = dlsym(RTLD_DEFAULT, "PQconninfoParse");
+	void (*release)(PgrLibpqOption *) = dlsym(RTLD_DEFAULT, "PQconninfoFree");
+	PgrLibpqOption *options = parse != NULL ? parse(conninfo, NULL) : NULL;
+
+	if (options != NULL)
+		release(options);
+	return options != NULL || parse == NULL;
+}
+
 bool
 pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, const char *dbname, const char *application_name,
 				  bool only_primary)
 {
 	char conninfo[PGR_CONNINFO_SIZE + 128];
 
-	*query = (PgrQuery){.is_over = query->is_over, .other_site = true};
+	/* A setting that cannot be used does not show that the other site is lost. */
+	*query = (PgrQuery){.is_over = query->is_over, .other_site = true, .refusal = PGR_REFUSAL_DENIED};
 	if (strstr(pgr_other_cluster, "://") != NULL)
 		return pgr_fail(query->problem, sizeof(query->problem),
 						"cannot be asked: write pg_replica.other_cluster as host=... port=..., not as a URI");
@@ -76,6 +90,11 @@ pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, const char *dbn
 								application_name))
 		return pgr_fail(query->problem, sizeof(query->problem),
 						"cannot be asked: pg_replica.other_cluster is too long");
+	if (!can_be_parsed(pgr_other_cluster))
+		return pgr_fail(
+			query->problem, sizeof(query->problem),
+			"cannot be asked: write pg_replica.other_cluster as host=a,b,c port=..., with no space in a list");
+	*query = (PgrQuery){.is_over = query->is_over, .other_site = true};
 	strlcat(conninfo, dbname == NULL ? " dbname=replication replication=true" : "", sizeof(conninfo));
 	strlcat(conninfo, only_primary ? "" : " target_session_attrs=any", sizeof(conninfo));
 	return pgr_query_connect(query, conninfo);
