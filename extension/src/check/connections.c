@@ -10,6 +10,7 @@
 
 #include "miscadmin.h"
 #include "nodes/value.h"
+#include "replication/slot.h"
 
 #include "check/differences.h"
 #include "check/subjects.h"
@@ -31,6 +32,12 @@
 	"SELECT current_setting('pg_replica.node_name', true), true UNION ALL SELECT substr(slot_name, 12), false" \
 	" FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid"                                  \
 	" WHERE starts_with('pg_replica_' || application_name, slot_name || '_i')"
+
+/* The nodes of a standby cluster that stream from this primary.  A clone has another application_name. */
+#define FOLLOWERS                                                             \
+	"SELECT substr(slot_name, length('" PGR_FOLLOWER_PREFIX "') + 1), false"  \
+	" FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid" \
+	" WHERE starts_with(slot_name, '" PGR_FOLLOWER_PREFIX "') AND application_name = slot_name"
 
 /* The nodes of the other cluster, as lists of names. */
 typedef struct OtherNodes
@@ -137,6 +144,51 @@ report_other_cluster(PgrReport *to)
 						 "stops following when that one becomes the primary.");
 }
 
+/* Standbys have copies of the primary's slots. */
+static bool
+has_slot_of_a_follower(void)
+{
+	bool found = false;
+
+	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
+	for (int i = 0; i < max_replication_slots && !found; i++)
+	{
+		const ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+
+		found =
+			slot->in_use && strncmp(NameStr(slot->data.name), PGR_FOLLOWER_PREFIX, strlen(PGR_FOLLOWER_PREFIX)) == 0;
+	}
+	LWLockRelease(ReplicationSlotControlLock);
+	return found;
+}
+
+/* This node notices the promotion of a standby cluster only if it reaches the node that is promoted there. */
+static void
+report_followers(PgrReport *to, int primary)
+{
+	OtherNodes nodes = {0};
+	PgrOtherServer server;
+	PgrQuery query;
+	ListCell *cell;
+	int listed = 0;
+
+	if (!has_slot_of_a_follower() || !pgr_check_connect(&query, primary, PGR_CHECK_LIMIT_MS))
+		return;
+	(void) pgr_query_ask(&query, FOLLOWERS, take_other_node, &nodes);
+	pgr_query_close(&query);
+	for (; nodes.streaming != NIL && pgr_other_cluster[0] != '\0' && pgr_other_server(listed, &server); listed++)
+		report_other_server(to, &server, &nodes);
+	/* A single address that is silent may move with the primary.  Servers that libpq goes through are not all asked. */
+	if (listed == 1 && (nodes.reached == NIL || (pgr_other_server(0, &server) && server.host[0] == '\0')))
+		return;
+	foreach (cell, list_difference(nodes.streaming, nodes.reached))
+		pgr_check_report(
+			to, PGR_OTHER_CLUSTER, strVal(lfirst(cell)), false,
+			psprintf("its node %s streams from this cluster, and is not reached from here", strVal(lfirst(cell))),
+			"List it in pg_replica.other_cluster, and let this node log in to it. Otherwise both sites "
+			"can accept writes after promote_cluster() has made that node the primary.");
+}
+
 void
 pgr_report_connections(PgrReport *to)
 {
@@ -155,6 +207,8 @@ pgr_report_connections(PgrReport *to)
 		int node = pgr_node_number(name);
 		char *facts = NULL;
 
+		if (node >= 0 && strcmp(state, "primary") == 0 && !pgr_witness && !pgr_other_is_reached())
+			report_followers(to, node);
 		if (node >= 0 && node == pgr_config.self)
 			facts = pgr_witness ? NULL : pgr_facts_here();
 		/* Only a server that runs has something to say, and nobody follows a witness. */

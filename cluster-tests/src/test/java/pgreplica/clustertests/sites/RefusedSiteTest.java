@@ -42,6 +42,7 @@ class RefusedSiteTest {
             awaitFollowing(second, first);
 
             assertThat(problems(follower)).isEmpty();
+            theFirstSiteMustReach(follower, primary, standby);
 
             // The open connections go on, and only a new login fails.
             primary.sql(ROLE + " password 'another'");
@@ -80,6 +81,23 @@ class RefusedSiteTest {
         }
     }
 
+    /** Each node of the first site has its own list, and would miss the promotion of a node that it lacks. */
+    private static void theFirstSiteMustReach(Node follower, Node primary, Node standby) {
+        for (var node : List.of(primary, standby)) {
+            awaitProblem(node, "its node " + follower + " streams from this cluster");
+            set(node, "host=127.0.0.1, 127.0.0.1");
+            awaitProblem(node, "no space in a list");
+            set(node, "postgresql://" + address(follower));
+            awaitProblem(node, "not as a URI");
+            list(node, follower);
+            Await.condition(node + " has no problem", LIMIT, () -> problems(node).isEmpty(), () -> problems(node));
+        }
+    }
+
+    private static void awaitProblem(Node node, String words) {
+        Await.condition("check() says " + words, LIMIT, () -> problems(node).contains(words), () -> problems(node));
+    }
+
     private static String problems(Node follower) {
         return String.join("\n", follower
                 .sql("select problem from pg_replica.check() where setting = 'other cluster' and not ok").column(0));
@@ -90,8 +108,12 @@ class RefusedSiteTest {
     }
 
     private static void list(Node follower, Node... servers) {
-        follower.sql("alter system set pg_replica.other_cluster = '" + Sites.where(List.of(servers)) + "'");
-        follower.sql("select pg_reload_conf()");
+        set(follower, Sites.where(List.of(servers)));
+    }
+
+    private static void set(Node node, String otherCluster) {
+        node.sql("alter system set pg_replica.other_cluster = '" + otherCluster + "'");
+        node.sql("select pg_reload_conf()");
     }
 
     /** Open connections outlast a change of the rules. */
