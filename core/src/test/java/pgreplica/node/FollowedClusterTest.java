@@ -263,6 +263,7 @@ class FollowedClusterTest {
     void aRefusedLoginIsNoLostSite() {
         followUntilTheLoginIsRefused();
         assertThat(ask("n2", "promote_cluster").text()).contains("a1:5432 that refuses", "Mend the login",
+                "is a witness, take it out of pg_replica.other_cluster",
                 "allow_loss");
         assertThat(cluster.open()).isEmpty();
         assertThat(ask("n2", "promote_cluster", "allow_loss").ok()).isTrue();

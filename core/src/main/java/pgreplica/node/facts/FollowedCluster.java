@@ -201,7 +201,8 @@ public final class FollowedCluster {
         if (isReached(turn)) return Optional.of("the other cluster has a primary, " + turn.other.cluster().words());
         if (turn.other.cluster().mayHavePrimary()) {
             return Optional.of("the other cluster " + turn.other.cluster().words()
-                    + "; so a primary may run there. Mend the login, or stop that site");
+                    + "; so a primary may run there. Mend the login, or stop that site. If that server is a witness,"
+                    + " take it out of pg_replica.other_cluster");
         }
         if (turn.observed.streaming()) return Optional.of(turn.self() + " still receives WAL from the other cluster");
         for (var peer : turn.peers.entrySet()) {
