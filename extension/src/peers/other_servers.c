@@ -129,10 +129,10 @@ pgr_other_connect_to_primary(PgrQuery *query, bool has_own_primary)
 		/* The standbys of a cluster that follows this one stream from the primary here. */
 		else if (!has_own_primary && strstr(query->problem, PGR_IS_READ_ONLY) != NULL &&
 				 other_server_streams(query, &server))
-			snprintf(
-				doubt, sizeof(doubt),
-				"has a server at %s whose primary is not reached: see that pg_replica.other_cluster lists all nodes",
-				server.name);
+			snprintf(doubt, sizeof(doubt),
+					 "has a server at %s that still streams from a primary that is not reached from here: wait a "
+					 "minute, or see that pg_replica.other_cluster lists all nodes",
+					 server.name);
 		else
 			strlcat(others, query->problem, sizeof(others));
 	}

@@ -61,7 +61,7 @@ class RefusedSiteTest {
             // Only the standby is listed, and it streams from the primary.
             list(follower, standby);
             cutOff(primary);
-            awaitRefusal(follower, address(standby), "lists all nodes");
+            awaitRefusal(follower, address(standby), "wait a minute, or see that pg_replica.other_cluster lists all");
 
             // A standby that refuses does not hide the primary behind it.
             var rules = Files.readString(standby.files().hba());
