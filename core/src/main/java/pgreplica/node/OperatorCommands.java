@@ -113,9 +113,9 @@ final class OperatorCommands {
     /** The request as it stands after a try to begin it. */
     private static Waiting begun(Turn turn, Waiting request) {
         if (FollowedCluster.isFollowed(turn) && needsPrimary(request.asked())) {
-            return request
-                    .refused(Optional
-                            .of("this cluster follows another one and has no primary; promote_cluster() gives it one"));
+            String wayOn = request.asked() instanceof Request.Restart ? "restart its servers yourself, one at a time"
+                    : "promote_cluster() gives it one";
+            return request.refused(Optional.of("this cluster follows another one and has no primary; " + wayOn));
         }
         return switch (request.asked()) {
             case Request.Failover _, Request.Switchover _ ->

@@ -578,6 +578,12 @@ class FollowedClusterTest {
     }
 
     @Test
+    void aRestartNeedsNoPromotion() {
+        follow();
+        assertThat(ask("n1", "restart").text()).endsWith("no primary; restart its servers yourself, one at a time");
+    }
+
+    @Test
     void aRequestThatNeedsAPrimaryIsRefused() {
         follow();
         for (var verb : List.of("failover", "pause")) {
