@@ -270,6 +270,16 @@ class FollowedClusterTest {
     }
 
     @Test
+    void aRefusalOutlastsAChangeOfTheListUntilTheNextLookHasEnded() {
+        followUntilTheLoginIsRefused();
+        for (var name : List.of("n1", "n2", "n3")) cluster.give(name, new Event.OtherClusterSeen(NAMED));
+        assertThat(ask("n2", "promote_cluster").text()).contains("is being looked for", "a primary may run there");
+        cluster.abroad = Optional.of(other);
+        cluster.run(200);
+        assertThat(ask("n2", "promote_cluster").ok()).isTrue();
+    }
+
+    @Test
     void aSiteThatIsLostAfterItHasRefusedIsTakenOver() {
         followUntilTheLoginIsRefused();
         cluster.abroad = Optional.of(other);

@@ -33,11 +33,11 @@ public record OtherCluster(boolean reached, String words, long systemIdentifier,
         return words.isEmpty();
     }
 
-    /** This state after a look that has found no primary. */
+    /** This state after a look that has found no primary. A refused login counts until the next look has ended. */
     public OtherCluster silent(OtherCluster look) {
         var why = look.isSought() ? "is being looked for" : look.words;
         return new OtherCluster(false, why, systemIdentifier, ancestry, end, oldest, checkpointed, false,
-                look.mayHavePrimary);
+                look.isSought() ? mayHavePrimary : look.mayHavePrimary);
     }
 
     /**
