@@ -31,6 +31,11 @@ errcode(int sqlerrcode)
 	return 0;
 }
 int
+errdetail(const char *format, ...)
+{
+	return 0;
+}
+int
 WaitLatch(Latch *latch, int events, long timeout, uint32 info)
 {
 	return 0;
