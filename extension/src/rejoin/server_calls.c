@@ -19,6 +19,7 @@
 #include "fence/listed_files.h"
 #include "peers/conninfo.h"
 #include "peers/other_cluster.h"
+#include "peers/other_servers.h"
 #include "peers/service_file.h"
 #include "rejoin/calls.h"
 #include "rejoin/lost_wal.h"
@@ -137,6 +138,24 @@ start_call(char **word, StringInfo reply)
 	return started;
 }
 
+/*
+ * Before the server starts, nobody has looked for the other cluster's primary.  Given all hosts, libpq would stop at
+ * the first standby, which refuses the name of a rewind or clone.
+ */
+static bool
+source_conninfo(char *out, const char *name, const char *dbname, const char *application_name)
+{
+	PgrQuery search = {0};
+	PgrOtherServer primary;
+
+	if (!pgr_is_other_cluster(name) || pgr_other_is_reached() || !pgr_other_connect_to_primary(&search, true))
+		return pgr_other_cluster_conninfo(out, PGR_CONNINFO_SIZE, name, dbname, application_name);
+	pgr_query_server(&search, primary.host, sizeof(primary.host), primary.port, sizeof(primary.port));
+	pgr_query_close(&search);
+	return pgr_conninfo_elsewhere(out, PGR_CONNINFO_SIZE, pgr_other_cluster, primary.host, primary.port, dbname,
+								  application_name);
+}
+
 bool
 pgr_server_call(char **word, StringInfo reply)
 {
@@ -168,8 +187,7 @@ pgr_server_call(char **word, StringInfo reply)
 		return (node = pgr_node_number(word[1])) >= 0 && REPLY("%s", pgr_config.nodes[node].host) &&
 			   REPLY("%d", pgr_config.nodes[node].port);
 	if (IS("CONNINFO"))
-		return pgr_other_cluster_conninfo(text, PGR_CONNINFO_SIZE, word[1], word[2][0] != '\0' ? word[2] : NULL,
-										  word[3]) &&
+		return source_conninfo(text, word[1], word[2][0] != '\0' ? word[2] : NULL, word[3]) &&
 			   (word[4][0] == '\0' || pgr_conninfo_add_option(text, sizeof(text), PGR_HAS_WAL, word[4])) &&
 			   REPLY("%s", text);
 	if (IS("CONNECT") || IS("ASK") || IS("FETCH"))
