@@ -197,6 +197,24 @@ class LargeDatabaseTest {
     }
 
     @ParameterizedTest
+    @CsvSource({"switchover, true", "switchover, false", "stop, true", "stop, false"})
+    void aLongShutdownIsWaitedForIfTheThirdNodeAnswersAndCannotConfirm(String how, boolean hasStream) {
+        found(SyncWish.Mode.QUORUM, false);
+        cluster.member("n3").stalled = true;
+        if (!hasStream) cluster.member("n3").showsAs = _ -> "nobody";
+        addWal("n1", 1);
+        cluster.run(6000);
+        slow(Action.ShutDown.class);
+        cluster.give("n1", how.equals("stop") ? STOP : request(1, how, "n2"));
+        cluster.run(500);
+        progress(10);
+        assertThat(stage()).isEqualTo(Stage.SHUTTING_DOWN);
+        cluster.member("n3").stalled = false;
+        finish(Event.Task.SHUTDOWN);
+        assertThat(cluster.member("n2").state.observed().isPrimary()).isTrue();
+    }
+
+    @ParameterizedTest
     @ValueSource(strings = {"stop", "smart", "allow_loss"})
     void whoCannotWaitHandsOverWithin20Seconds(String how) {
         cluster.member("n1").ignores = it -> it instanceof Action.Checkpoint || it instanceof Action.ShutDown;

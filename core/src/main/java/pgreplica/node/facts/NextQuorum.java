@@ -35,6 +35,15 @@ public final class NextQuorum {
         return needed(turn) > 0 && Membership.standbys(turn).size() - away(turn).size() <= needed(turn);
     }
 
+    /** As {@link #needsThisNode}, but a standby counts only if it has a stream from here that has not stalled. */
+    public static boolean hasTooFewStreams(Turn turn) {
+        int streams = 0;
+        for (var node : Membership.standbys(turn)) {
+            if (Quorum.hasStream(turn, node) && !Quorum.hasLongStalled(turn, node)) streams++;
+        }
+        return needed(turn) > 0 && streams <= needed(turn);
+    }
+
     /** In the other modes, or after the removal of nodes, a new primary lowers the number that commits wait for. */
     private static int needed(Turn turn) {
         if (turn.settings.sync().mode() != SyncWish.Mode.QUORUM) return 0;

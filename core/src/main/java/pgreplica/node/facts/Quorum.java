@@ -89,10 +89,14 @@ public final class Quorum {
 
     /** Whether a standby that is connected to the primary here has long confirmed nothing, although it lacks WAL. */
     public static boolean hasLongStalled(Turn turn, NodeId node) {
-        var peer = turn.peer(node);
-        return turn.now - peer.confirmedAtMillis() > turn.settings.syncPatienceMillis() && !confirms(turn, node)
-                && peer.status().filter(said -> confirmed(turn, new Member(node, said.incarnation())).isAfter(Lsn.ZERO))
-                        .isPresent();
+        return turn.now - turn.peer(node).confirmedAtMillis() > turn.settings.syncPatienceMillis()
+                && !confirms(turn, node) && hasStream(turn, node);
+    }
+
+    /** Whether the primary here has a WAL sender for the standby, on which some WAL was confirmed. */
+    static boolean hasStream(Turn turn, NodeId node) {
+        return turn.peer(node).status()
+                .filter(said -> confirmed(turn, new Member(node, said.incarnation())).isAfter(Lsn.ZERO)).isPresent();
     }
 
     /** Whether the standby has all WAL of the primary here, or has confirmed some a moment ago. */

@@ -21,7 +21,7 @@ public final class Progress {
     public static void seen(Turn turn) {
         if (!(turn.leaving instanceof HandingOver handover)) return;
         if (handover.stage() == Stage.CHECKPOINTING) made(turn, handover, handover.step());
-        if (handover.stage() == Stage.SHUTTING_DOWN && pauseLastsUntilReturn(turn))
+        if (handover.step() instanceof Leaving.ShuttingDown step && pauseLastsUntilReturn(turn, step))
             Stages.getOn(turn, handover, handover.step());
     }
 
@@ -29,8 +29,8 @@ public final class Progress {
      * Whether the next primary can commit only when this node is back as its standby. Cutting the shutdown short would
      * then add a recovery or a rewind to the pause.
      */
-    private static boolean pauseLastsUntilReturn(Turn turn) {
-        return !Stages.goesToOtherSite(turn) && NextQuorum.needsThisNode(turn);
+    private static boolean pauseLastsUntilReturn(Turn turn, Leaving.ShuttingDown step) {
+        return !Stages.goesToOtherSite(turn) && (step.tooFewStreams() || NextQuorum.needsThisNode(turn));
     }
 
     /** A stop cannot stay the primary, so the time for storing where its WAL ends does not count against it. */

@@ -4,6 +4,7 @@ import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.NextQuorum;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
@@ -26,7 +27,7 @@ public final class Shutdown {
     /** @param receiver the name under which the target streams */
     static void begin(Turn turn, String receiver) {
         turn.log("shutting PostgreSQL down, so that its WAL ends where the next primary takes over");
-        Stages.getOn(turn, turn.handover().get(), new ShuttingDown());
+        Stages.getOn(turn, turn.handover().get(), new ShuttingDown(NextQuorum.hasTooFewStreams(turn)));
         turn.act(new Action.ShutDown(receiver));
         var target = turn.handover().get().target();
         if (!Stages.goesToOtherSite(turn) && turn.peer(target).format() >= Format.THIRD)

@@ -76,7 +76,8 @@ public sealed interface Leaving {
         }
     }
 
-    record ShuttingDown() implements Step {}
+    /** @param tooFewStreams when it began, too few other standbys streamed to confirm the target's commits */
+    record ShuttingDown(boolean tooFewStreams) implements Step {}
 
     /** The target has the shutdown checkpoint, or is not waited for any longer. */
     record Transferring() implements Step {}
