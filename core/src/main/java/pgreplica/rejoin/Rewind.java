@@ -45,7 +45,6 @@ final class Rewind {
         var source = new Source(job, job.source);
         var tablespaces = new Tablespaces(job);
         if (job.step() == Step.REWINDING) throw new Failed("the rewind before was ended half-way");
-        if (job.step() <= Step.STAGED) demandRoom(source);
         if (job.step() == Step.ORDERED) {
             source.demandRewindAllowed();
             new Places(job).demandRewindAllowed(source);
@@ -77,21 +76,6 @@ final class Rewind {
             job.reach(Step.FINISHING);
         }
         job.disk.removeTree(REWIND);
-    }
-
-    /**
-     * pg_rewind copies the source's WAL since the fork. If the disk fills up meanwhile, only a clone can follow. Twice
-     * that much is demanded, because this node's lost WAL may take half of the free space first.
-     */
-    private static void demandRoom(Source source) {
-        var job = source.job();
-        if (!job.disk.tried(Call.IS_SHORT_OF_ROOM)) return;
-        var sinceFork = job.knowsFork() ? "pg_current_wal_lsn() - '" + job.fork + "'" : "0";
-        var sql = "select 2 * (" + sinceFork + " + bytes_per_wal_segment) from pg_control_init()";
-        long needed = new Scan(source.askOnce(Source.Kind.SESSION, sql, 1).first()).number();
-        if (job.disk.bytes(Call.FREE_SPACE, Layout.WAL + "/.") >= needed) return;
-        throw new Failed("the disk of pg_wal is nearly full; the rewind waits until " + ((needed >> 20) + 1)
-                + " MB are free there", Refusal.DENIED);
     }
 
     /**

@@ -53,7 +53,6 @@ final class PlayedNode implements Host {
     final List<String> asked = new ArrayList<>();
 
     int step = Step.ORDERED;
-    boolean isShortOfRoom;
     String fork = "0/7";
     String standby = "";
     CloneMethod method = CloneMethod.BESIDE;
@@ -196,8 +195,7 @@ final class PlayedNode implements Host {
                         .map(Map.Entry::getValue).findFirst().orElse(List.of());
             }
             case FETCH -> List.of("" + Files.writeString(disk.data.resolve(words[1]), "fetched").toFile().length());
-            case IS_ON_COMMAND_LINE, IS_OWN_LABEL -> PlayedDisk.only(false);
-            case IS_SHORT_OF_ROOM -> PlayedDisk.only(isShortOfRoom);
+            case IS_ON_COMMAND_LINE, IS_SHORT_OF_ROOM, IS_OWN_LABEL -> PlayedDisk.only(false);
             case PHASE, PROGRESS, SLEEP, DISCONNECT, SET_VARIABLE, CORRECT_CONTROL, REMOVE_CONSENT -> List.of();
             case STEP, LOG, FAILED, ALTER_SYSTEM, REMOVE_IDENTITY -> note(call, words);
             default -> disk.call(call, words);

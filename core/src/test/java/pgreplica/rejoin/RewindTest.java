@@ -109,17 +109,6 @@ class RewindTest {
     }
 
     @Test
-    void aNearlyFullDiskIsWaitedForUntilTheSourcesWalFits() {
-        node.isShortOfRoom = true;
-        node.answers.put("bytes_per_wal_segment", List.of("5000000"));
-        node.disk.freeBytes = 4_999_999;
-        assertThat(node.fails("rewind")).contains("waits until 5 MB are free");
-        assertThat(List.of(node.step, node.refusal)).containsExactly(Step.ORDERED, Refusal.DENIED);
-        node.disk.freeBytes++;
-        node.succeeds("rewind");
-    }
-
-    @Test
     void aMissingPrivilegeTouchesNothing() {
         node.answers.put("has_function_privilege", List.of("f()", "g()"));
         assertThat(node.fails("rewind")).contains("GRANT EXECUTE ON FUNCTION f(), g() TO");

@@ -1,7 +1,6 @@
 package pgreplica.clustertests.rejoin;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.harness.Await.LIMIT;
 
@@ -16,10 +15,8 @@ import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SlowWork;
-import pgreplica.clustertests.support.SmallDisk;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
-import pgreplica.harness.run.Account;
 
 /** Neither a rewind nor what a clone has found is thrown away. */
 @Tag("long")
@@ -43,36 +40,6 @@ class KeptWorkTest {
             Files.delete(copy);
 
             former.awaitStreaming(LIMIT);
-            assertThat(Checks.dataFileIdentity(former)).as("rewound, not cloned").isEqualTo(files);
-        }
-    }
-
-    @Test
-    @Guards(P11)
-    void aRewindWaitsForRoomOnANearlyFullDisk() throws IOException {
-        assumeTrue(Account.isRoot(), "mounting needs root");
-        try (var cluster = Cluster.of(3).defaultSegments().create();
-                var disk = SmallDisk.underWal(cluster.nodes().getFirst())) {
-            cluster.startAll();
-            var former = cluster.awaitWhole().awaitPrimary();
-            assertThat(former.name()).isEqualTo(disk.node().name());
-            former.sql("create extension if not exists pg_replica");
-            // The rewind reads the WAL from this checkpoint on. The one after the fork removes older segments.
-            former.sql("postgres", "checkpoint", LIMIT);
-            cluster.others(former).forEach(standby -> Checks.awaitReceived(standby, former));
-            var files = Checks.dataFileIdentity(former);
-            former.freezeTitled("walsender");
-            former.sql("postgres", "checkpoint", LIMIT);
-            former.kill();
-            var next = cluster.awaitPrimaryOtherThan(former);
-            disk.fillBut(4);
-            long mark = former.logMark();
-            former.start();
-            SlowWork.awaitReason(next, former, "nearly full", cluster);
-            disk.free();
-
-            former.awaitStreaming(LIMIT);
-            assertThat(former.logSince(mark)).doesNotContain("clones this node");
             assertThat(Checks.dataFileIdentity(former)).as("rewound, not cloned").isEqualTo(files);
         }
     }
