@@ -86,6 +86,14 @@ class StalledStandbyTest {
     }
 
     @Test
+    void aStopPassesOverAStallThatHasJustBegun() {
+        write(2000);
+        cluster.give("n1", new Event.HandoverSeen(0, false, true));
+        cluster.run(900);
+        assertHandedStraightTo("n3");
+    }
+
+    @Test
     void aShortHitchOnlyDelaysTheSwitchover() {
         write(1500);
         cluster.give("n1", request(1, "failover"));

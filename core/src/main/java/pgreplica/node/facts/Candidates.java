@@ -264,6 +264,7 @@ public final class Candidates {
      * @param promotionHangs such a node would otherwise be asked again at each election, for its priority
      * @param probeFails     a probe says that logins fail there. A probe can be wrong, so it only breaks a tie
      * @param lackingSlots   a failover slot that the new primary lacks is dropped everywhere
+     * @param silent         it lacks WAL and confirms none just now, and the primary cannot wait to see whether it will
      * @param priority       its {@code pg_replica.priority}; below 0 if the node has sent its vote, but no status yet
      * @param inZone         it is in the zone of the last primary, and has little to replay
      * @param replaysLate    a promotion waits for the replay of all WAL
@@ -271,7 +272,8 @@ public final class Candidates {
      */
     @OnlyReads
     private record Rank(NodeId node, boolean stalled, boolean mayRefuse, WalReport wal, boolean promotionHangs,
-            boolean probeFails, int lackingSlots, int priority, boolean inZone, boolean replaysLate, Lsn position) {
+            boolean probeFails, int lackingSlots, boolean silent, int priority, boolean inZone, boolean replaysLate,
+            Lsn position) {
         /** @param zone the zone to prefer; empty for none */
         static Rank of(Turn turn, Purpose purpose, NodeId node, WalReport wal, String zone) {
             boolean refuses = Logins.obstacle(turn, node).isPresent();
@@ -283,7 +285,7 @@ public final class Candidates {
                 int priority = here ? turn.settings.priority() : status.map(NodeStatus::priority).orElse(-1);
                 var replayed = here ? turn.observed.replayed() : status.map(NodeStatus::replayed).orElse(Lsn.ZERO);
                 return new Rank(node, false, false, wal, !here && Primary.isPromotedInVain(turn, node),
-                        refuses || health != Health.SOUND, 0, priority,
+                        refuses || health != Health.SOUND, 0, false, priority,
                         inZone && wal.end().bytesAfter(replayed) <= turn.settings.nearBytes(), false, replayed);
             }
             var said = status.get();
@@ -294,6 +296,7 @@ public final class Candidates {
             boolean late = Candidates.replaysLate(turn, said);
             return new Rank(node, Quorum.hasLongStalled(turn, node), refuses, counted, false, false,
                     Candidates.lackingSlots(turn, said) + turn.slots.lackedBy(node).size(),
+                    purpose == Purpose.PLANNED && !mayStay(turn) && !Quorum.confirms(turn, node),
                     said.priority(), inZone && !late, late, said.flushed());
         }
 
@@ -307,6 +310,7 @@ public final class Candidates {
             if (promotionHangs != other.promotionHangs) return other.promotionHangs;
             if (probeFails != other.probeFails) return other.probeFails;
             if (lackingSlots != other.lackingSlots) return lackingSlots < other.lackingSlots;
+            if (silent != other.silent) return other.silent;
             if (priority != other.priority) return priority > other.priority;
             if (inZone != other.inZone) return inZone;
             if (replaysLate != other.replaysLate) return other.replaysLate;
