@@ -91,6 +91,21 @@ class ZoneChoiceTest {
         assertThat(handovers()).isZero();
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"crash", "failover"})
+    void aStandbyWhoseReplayIsPausedDoesNotWinForItsZone(String how) {
+        var paused = cluster.member("n3");
+        paused.stalled = true;
+        paused.endProven = false;
+        paused.halfRecordBytes = 5000;
+        paused.confirms = _ -> cluster.member("n1").end;
+        cluster.member("n1").end = new Lsn(paused.end.value() + paused.halfRecordBytes);
+        zones("a", "b", "a");
+        cluster.run(2000);
+        assertThat(primaryAfter(how)).isEqualTo("n2");
+        assertThat(handovers()).isZero();
+    }
+
     @Test
     void aStandbyThatIsDownIsNotWaitedFor() {
         cluster = SmallCluster.founded(5);

@@ -42,7 +42,8 @@ final class Overview {
         OwnStatus.awaitedSnapshot(turn, node).ifPresent(notes::add);
         if (stalled) notes.add("its stream has stalled");
         for (var backlog : turn.reported.backlogs()) {
-            if (backlog.node().equals(node) && turn.now - backlog.sinceMillis() >= STALLED_AFTER_MILLIS)
+            if (status.streaming() && backlog.node().equals(node)
+                    && turn.now - backlog.sinceMillis() >= STALLED_AFTER_MILLIS)
                 notes.add("replay is paused or blocked");
         }
         if (turn.leaderNode().equals(Optional.of(node))) {
@@ -57,20 +58,20 @@ final class Overview {
         return joined(notes);
     }
 
-    /** The streaming standbys that have WAL to replay now. */
+    /** The standbys that have WAL to replay now. An entry outlasts the stream, since a failover asks for it. */
     static List<Backlog> backlogs(Turn turn) {
         var backlogs = new ArrayList<Backlog>();
         for (var listed : turn.settings.listed()) {
             var node = listed.node();
             if (!Membership.answers(turn, node)) continue;
             var status = OwnStatus.of(turn, node);
-            if (!status.streaming() || !status.flushed().isAfter(status.replayed())) continue;
+            if (!status.flushed().isAfter(status.replayed())) continue;
             long since = turn.now;
             for (var before : turn.reported.backlogs()) {
                 if (before.node().equals(node) && before.replayed().equals(status.replayed()))
                     since = before.sinceMillis();
             }
-            backlogs.add(new Backlog(node, status.replayed(), since));
+            if (status.streaming() || since < turn.now) backlogs.add(new Backlog(node, status.replayed(), since));
         }
         return List.copyOf(backlogs);
     }
