@@ -472,7 +472,7 @@ class NeedlessWaitTest {
         cluster.run(1000);
         hang("n1", true);
         cluster.run(5000);
-        assertThat(cluster.log).anyMatch(line -> line.contains("switching over to n2"));
+        assertThat(cluster.log).anyMatch(line -> line.contains("handing over to n2"));
     }
 
     @Test
