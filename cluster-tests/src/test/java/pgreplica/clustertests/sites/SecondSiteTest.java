@@ -204,6 +204,37 @@ class SecondSiteTest {
         }
     }
 
+    /** The first host in pg_replica.other_cluster is a standby, which refuses a rewind. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aRewindFindsThePrimaryOfTheOtherSite() throws IOException {
+        try (var first = Cluster.of(1).start(); var second = found(2)) {
+            var former = first.awaitPrimary();
+            name(second, "host=a1,a2,a3", first);
+            name(first, "host=b1,b2,b3", second);
+            follow("Start the standby cluster", 0, second);
+            insert(first, 1);
+            awaitFollowing(second, first);
+            awaitRows(second, 1);
+            former.freezeTitled("walsender");
+            insert(first, 2);
+            former.kill();
+            follow("When the first site is lost", 0, second);
+            var primary = second.awaitWhole().awaitPrimary();
+            first.startAll();
+            awaitReplaced(first);
+            var hosts = Sites.where(List.of(second.others(primary).getFirst(), primary));
+            former.sql("alter system set pg_replica.other_cluster = '" + hosts + "'");
+            former.sql("select pg_reload_conf()");
+            long mark = former.logMark();
+            former.sql("select pg_replica.follow_cluster(allow_loss => true)");
+            awaitFollowing(first, second);
+            assertThat(former.logSince(mark)).contains("pg_rewind: Done");
+            awaitRows(first, 1);
+        }
+    }
+
     /**
      * The first site starts from the same snapshot again and again, so each time it begins one timeline at one fork.
      */
