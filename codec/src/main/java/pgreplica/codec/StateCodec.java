@@ -99,6 +99,8 @@ final class StateCodec {
         } else if (handover.step() instanceof Leaving.Sending(_, var written, var confirmed)) {
             Words.writeLsn(out, written);
             Words.writeLsn(out, confirmed);
+        } else if (handover.step() instanceof Leaving.ShuttingDown(var tooFewStreams)) {
+            out.bool(tooFewStreams);
         }
     }
 
