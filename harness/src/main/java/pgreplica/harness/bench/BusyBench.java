@@ -67,6 +67,7 @@ public final class BusyBench {
     private void note(String run, BusySite.Result result) {
         System.out.println(run + ": " + result);
         add(run + ": longest pause of writes", "ms", result.pause());
+        result.between().ifPresent(millis -> add(run + ": pause between the two primaries", "ms", millis));
         result.replaced().ifPresent(millis -> add(run + ": another node commits after", "ms", millis));
         add(run + (result.cloned() ? ": back, BY A CLONE, after" : ": back after"), "ms", result.back());
         add(run + ": acknowledged rows lost", "", result.lostRows());

@@ -36,10 +36,12 @@ public final class BusySite implements AutoCloseable {
      * All times are in milliseconds, and count from the event.
      *
      * @param pause    the longest time between two commits
+     * @param between  the time between the former primary's last commit and another node's first
      * @param replaced until another node's first commit; empty if the primary kept its role
      * @param back     until the former primary streams, or is the primary again
      */
-    public record Result(double pause, OptionalDouble replaced, double back, boolean cloned, int lostRows) {}
+    public record Result(double pause, OptionalDouble between, OptionalDouble replaced, double back, boolean cloned,
+            int lostRows) {}
 
     /** The rates are a tenth of those of a cloud volume with 3,000 IOPS under 5,000 updates a second. */
     static final int WRITES_PER_SECOND = 300;
@@ -106,7 +108,10 @@ public final class BusySite implements AutoCloseable {
             writer.stop();
             var replaced = writer.acknowledged().stream().filter(row -> !row.node().equals(primary.name()))
                     .mapToDouble(row -> (row.nanos() - began) / 1e6).min();
-            return new Result(LargeSite.longestPause(writer, began), replaced, (back - began) / 1e6,
+            double last = writer.acknowledged().stream().filter(row -> row.node().equals(primary.name()))
+                    .mapToDouble(row -> (row.nanos() - began) / 1e6).max().orElseThrow();
+            var between = replaced.stream().map(first -> first - last).findAny();
+            return new Result(LargeSite.longestPause(writer, began), between, replaced, (back - began) / 1e6,
                     primary.logSince(mark).contains("clones "),
                     writer.acknowledgedButMissingFrom(cluster.awaitPrimary()).size());
         }
