@@ -128,6 +128,12 @@ tell_answers(PgrLoop *loop)
 	}
 	while (!loop->child && !loop->broken && pgr_assistant_result(&result))
 	{
+		/* A switchover waits for its target to confirm the checkpoint's WAL, so it must know where that ends. */
+		if (result.task == PGR_TASK_CHECKPOINT)
+		{
+			loop->observed_ms = 0;
+			tell_observation(loop, pgr_now_ms());
+		}
 		pgr_event_task(&loop->event, result.task, result.ok, result.detail);
 		pgr_loop_step(loop);
 	}

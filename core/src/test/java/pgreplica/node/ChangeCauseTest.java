@@ -91,6 +91,8 @@ class ChangeCauseTest {
         cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + 5000);
         cluster.run(100);
         ask("n1", new Request.Switchover(new NodeId("n2"), false));
+        cluster.run(200);
+        cluster.member("n2").end = new Lsn(cluster.member("n2").end.value() + 8);
         cluster.run(25_000);
         assertThat(cluster.log).anyMatch(line -> line.contains("writes are refused here"));
         cutOffThePrimary();

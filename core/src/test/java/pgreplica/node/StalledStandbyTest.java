@@ -86,6 +86,21 @@ class StalledStandbyTest {
     }
 
     @Test
+    void aStallThatOnlyTheCheckpointShowsStopsNoWrites() {
+        var primary = cluster.member("n1");
+        primary.ignores = Action.Checkpoint.class::isInstance;
+        cluster.run(7000);
+        cluster.give("n1", request(1, "failover"));
+        write(200);
+        primary.ignores = _ -> false;
+        cluster.give("n1", new Event.TaskDone(Event.Task.CHECKPOINT, true, ""));
+        cluster.run(4000);
+        assertThat(cluster.last("n1", Action.SetLease.class, lease -> lease.untilMillis() == 0)).isEmpty();
+        cluster.run(3000);
+        assertHandedStraightTo("n3");
+    }
+
+    @Test
     void aStopPassesOverAStallThatHasJustBegun() {
         write(2000);
         cluster.give("n1", new Event.HandoverSeen(0, false, true));

@@ -82,6 +82,28 @@ class SwitchoverTargetTest {
         }
     }
 
+    /** Only the WAL of the switchover's own checkpoint shows the stall. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void oneWhoseStreamHasStalledOnAQuietDatabaseIsPassedOver() {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitPrimary();
+            var stalled = cluster.others(primary).getFirst();
+            var sound = cluster.others(primary).getLast();
+            stalled.reconfigure(Map.of("pg_replica.priority", "200"));
+            stalled.signalPostmaster("HUP");
+            awaitShown(primary, stalled, "priority = 200 and can_take_over");
+            Quorums.stopReceiving(stalled);
+            long mark = primary.logMark();
+            primary.sql("select pg_replica.failover()");
+            assertThat(cluster.awaitPrimaryOtherThan(primary)).isEqualTo(sound);
+            assertThat(primary.logSince(mark)).contains("the primary is handing over to " + sound)
+                    .doesNotContain("the primary is handing over to " + stalled);
+            stalled.thaw();
+        }
+    }
+
     @Test
     @Guards(P11)
     @Tag("turn")

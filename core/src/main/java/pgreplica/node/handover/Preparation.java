@@ -152,8 +152,11 @@ public final class Preparation {
      */
     private static boolean lacksWal(Turn turn, HandingOver handover) {
         if (!canWait(turn) || !(handover.step() instanceof AwaitingReplay step)) return false;
-        return step.goal().bytesAfter(Progress.received(turn, handover.target())) > FEW_BYTES
-                || !Stages.goesToOtherSite(turn) && !Quorum.confirms(turn, handover.target());
+        long lacking = step.goal().bytesAfter(Progress.received(turn, handover.target()));
+        // On a quiet database a dead stream shows only now, when the checkpoint has given it something to confirm.
+        boolean unproven = lacking > 0 && turn.peer(handover.target()).confirmedAtMillis() <= step.goalAtMillis();
+        return lacking > FEW_BYTES
+                || !Stages.goesToOtherSite(turn) && (unproven || !Quorum.confirms(turn, handover.target()));
     }
 
     private static long unsentBytes(Turn turn, HandingOver handover) {
