@@ -186,7 +186,8 @@ report_followers(PgrReport *to, int primary)
 			to, PGR_OTHER_CLUSTER, strVal(lfirst(cell)), false,
 			psprintf("its node %s streams from this cluster, and is not reached from here", strVal(lfirst(cell))),
 			"List it in pg_replica.other_cluster, and let this node log in to it. Otherwise both sites "
-			"can accept writes after promote_cluster() has made that node the primary.");
+			"can accept writes after promote_cluster() has made that node the primary. If it is no node of a standby "
+			"cluster, give it a slot whose name does not begin with " PGR_FOLLOWER_PREFIX ".");
 }
 
 void

@@ -77,8 +77,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a problem with the other site"
           description: >-
-            The standby cluster does not follow, or would stop at the next switchover. check() there names the server and
-            its answer. See docs/second-site.md#routine-work-with-two-sites
+            Both sites accept writes, a promotion would go unnoticed, or the standby cluster does not follow or would stop
+            at the next switchover. check() there says which. See docs/second-site.md#routine-work-with-two-sites
 
       - alert: PgReplicaFarBehind
         expr: max by (namespace, job, member) (pg_replica_member_lag_bytes) > 1e9
