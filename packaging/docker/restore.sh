@@ -116,8 +116,6 @@ restore_data() {
             password_statement "$PGREPLICA_APPLICATION" /etc/pg_replica-application/password
     } | run_sql "$@"
     mark_as_restored "$(openssl rand -hex 16)" "$source"
-    # The chart of 1.6.0 archives without pg_replica-stanza, which would later take that WAL for another cluster's.
-    [[ -n ${PGREPLICA_BACKUP:-} || $(postgres -C archive_mode "$@") = off ]] || rm "$data/restored"
     allow_replacement
     mv -T "$data" "$final"
     sync "${final%/*}"
@@ -170,6 +168,9 @@ protect_archive_of_source() {
         return
     fi
     hash=$(archive_hash "$@") command=$(postgres -C archive_command "$@")
+    # The chart of 1.6.0 archives without pg_replica-stanza, which would later take that WAL for another cluster's.
+    [[ $mode = off || $command != "pgbackrest --stanza=${PGBACKREST_STANZA:-} archive-push %p" ]] ||
+        rm -f "$data/restored"
     marks=("$data/no_archive.$hash" "$state.no_archive.$hash") record="$hash ${PGREPLICA_DOMAIN:-}"
     if [ "${PGREPLICA_MAY_ARCHIVE:-}" = "$permit" ]; then
         rm -f "${marks[@]}"
