@@ -91,19 +91,21 @@ class ZoneChoiceTest {
         assertThat(handovers()).isZero();
     }
 
+    /** An open import often leaves half a record at the end of the WAL, which no standby can replay. */
     @ParameterizedTest
     @ValueSource(strings = {"crash", "failover"})
-    void aStandbyWhoseReplayIsPausedDoesNotWinForItsZone(String how) {
-        var paused = cluster.member("n3");
-        paused.stalled = true;
-        paused.endProven = false;
-        paused.halfRecordBytes = 5000;
-        paused.confirms = _ -> cluster.member("n1").end;
-        cluster.member("n1").end = new Lsn(paused.end.value() + paused.halfRecordBytes);
+    void halfARecordDoesNotCostAStandbyItsZone(String how) {
+        var primary = cluster.member("n1");
+        for (var name : List.of("n2", "n3")) {
+            var standby = cluster.member(name);
+            standby.stalled = true;
+            standby.halfRecordBytes = 500;
+            standby.confirms = _ -> primary.end;
+        }
+        primary.end = new Lsn(primary.end.value() + 500);
         zones("a", "b", "a");
         cluster.run(2000);
-        assertThat(primaryAfter(how)).isEqualTo("n2");
-        assertThat(handovers()).isZero();
+        assertThat(primaryAfter(how)).isEqualTo("n3");
     }
 
     @Test

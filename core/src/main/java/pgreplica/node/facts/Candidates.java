@@ -232,17 +232,6 @@ public final class Candidates {
                 : turn.peer(node).status().map(NodeStatus::zone).orElse("");
     }
 
-    /** Whether the standby's replay stands still, as when it is paused for a dump. A promotion would end that work. */
-    private static boolean isReplayHeld(Turn turn, NodeId node) {
-        for (var backlog : turn.reported.backlogs()) {
-            if (backlog.node().equals(node) && Membership.answers(turn, node)) {
-                return turn.now - backlog.sinceMillis() > turn.settings.electionTimeoutMillis()
-                        && backlog.replayed().equals(OwnStatus.of(turn, node).replayed());
-            }
-        }
-        return false;
-    }
-
     /** Whether that node goes before this one for more than its zone. Nobody is waited for because of a zone. */
     public static boolean isBetter(Turn turn, NodeId node, WalReport report, WalReport own) {
         return isBetter(turn, node, report, own, "");
@@ -277,7 +266,7 @@ public final class Candidates {
      * @param lackingSlots   a failover slot that the new primary lacks is dropped everywhere
      * @param silent         it lacks WAL and confirms none just now, and the primary cannot wait to see whether it will
      * @param priority       its {@code pg_replica.priority}; below 0 if the node has sent its vote, but no status yet
-     * @param inZone         it is in the zone of the last primary, and has little to replay, and replays it
+     * @param inZone         it is in the zone of the last primary, and has little to replay
      * @param replaysLate    a promotion waits for the replay of all WAL
      * @param position       how far it has replayed in a failover, and otherwise how far it has received
      */
@@ -288,7 +277,7 @@ public final class Candidates {
         /** @param zone the zone to prefer; empty for none */
         static Rank of(Turn turn, Purpose purpose, NodeId node, WalReport wal, String zone) {
             boolean refuses = Logins.obstacle(turn, node).isPresent();
-            boolean inZone = !zone.isEmpty() && zone.equals(zoneOf(turn, node)) && !isReplayHeld(turn, node);
+            boolean inZone = !zone.isEmpty() && zone.equals(zoneOf(turn, node));
             var status = turn.peer(node).status();
             if (purpose == Purpose.FAILOVER) {
                 boolean here = node.equals(turn.self());

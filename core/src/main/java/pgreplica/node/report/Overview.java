@@ -42,8 +42,7 @@ final class Overview {
         OwnStatus.awaitedSnapshot(turn, node).ifPresent(notes::add);
         if (stalled) notes.add("its stream has stalled");
         for (var backlog : turn.reported.backlogs()) {
-            if (status.streaming() && backlog.node().equals(node)
-                    && turn.now - backlog.sinceMillis() >= STALLED_AFTER_MILLIS)
+            if (backlog.node().equals(node) && turn.now - backlog.sinceMillis() >= STALLED_AFTER_MILLIS)
                 notes.add("replay is paused or blocked");
         }
         if (turn.leaderNode().equals(Optional.of(node))) {
@@ -58,20 +57,20 @@ final class Overview {
         return joined(notes);
     }
 
-    /** The standbys that have WAL to replay now. An entry outlasts the stream, since a failover asks for it. */
+    /** The streaming standbys that have WAL to replay now. */
     static List<Backlog> backlogs(Turn turn) {
         var backlogs = new ArrayList<Backlog>();
         for (var listed : turn.settings.listed()) {
             var node = listed.node();
             if (!Membership.answers(turn, node)) continue;
             var status = OwnStatus.of(turn, node);
-            if (!status.flushed().isAfter(status.replayed())) continue;
+            if (!status.streaming() || !status.flushed().isAfter(status.replayed())) continue;
             long since = turn.now;
             for (var before : turn.reported.backlogs()) {
                 if (before.node().equals(node) && before.replayed().equals(status.replayed()))
                     since = before.sinceMillis();
             }
-            if (status.streaming() || since < turn.now) backlogs.add(new Backlog(node, status.replayed(), since));
+            backlogs.add(new Backlog(node, status.replayed(), since));
         }
         return List.copyOf(backlogs);
     }

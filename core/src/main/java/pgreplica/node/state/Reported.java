@@ -23,7 +23,7 @@ public record Reported(Optional<NodeStatus> status, long statusAtMillis, Optiona
     public static final Reported NONE = new Reported(Optional.empty(), 0, Optional.empty(), 0, Optional.empty(), 0,
             Departure.NONE, 0, 0, List.of());
 
-    /** A standby has had WAL to replay since this time, and has stayed at {@code replayed}. */
+    /** A streaming standby has had WAL to replay since this time, and has stayed at {@code replayed}. */
     public record Backlog(NodeId node, Lsn replayed, long sinceMillis) {}
 
     /** The facts whose change is published at once in {@code status()} and {@code members()}. */
