@@ -217,7 +217,8 @@ pgr_sql_was_committed(PG_FUNCTION_ARGS)
 	if (!may_call_for_outcome(F_PG_XACT_STATUS))
 		ereport(ERROR,
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE), errmsg("permission denied for function pg_xact_status")));
-	if (pgr_fence == NULL)
+	/* A node that was started without the library is a standby, and its cluster's primary can answer. */
+	if (pgr_fence == NULL && !RecoveryInProgress())
 		outcome_is_unknown("This server is not a node of a pg_replica cluster.");
 	require_primary_for_outcome();
 	if ((cluster = pgr_token_cluster()) == 0)
