@@ -77,7 +77,7 @@ class PriorityZeroTest {
             Checks.awaitReceived(cluster.node("n3"), primary);
             long mark = primary.logMark();
             primary.signalPostmaster("STOP");
-            primary.awaitLog("switching over to", mark, LIMIT).signalPostmaster("CONT");
+            primary.awaitLog("handing over to", mark, LIMIT).signalPostmaster("CONT");
 
             assertThat(cluster.awaitPrimaryOtherThan(primary).sql("table orders").single()).isEqualTo("1");
         }
