@@ -79,8 +79,10 @@ public final class PauseBench {
             }
             var bench = new PauseBench(writers);
             for (bench.run = 1; bench.run <= runs; bench.run++) {
-                for (var side : sides) bench.switchover("switchover, " + side.getKey(), side.getValue());
-                for (var side : sides) bench.crash("crash, " + side.getKey(), side.getValue());
+                // The first switchover shares the machine with what the last crash has left to do.
+                var order = bench.run % 2 == 0 ? sides.reversed() : sides;
+                for (var side : order) bench.switchover("switchover, " + side.getKey(), side.getValue());
+                for (var side : order) bench.crash("crash, " + side.getKey(), side.getValue());
             }
             bench.pauses.forEach((what, all) -> report.add(new Statistics(what, "ms", all)));
         }
