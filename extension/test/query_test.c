@@ -231,6 +231,7 @@ knows_a_refusal_by_its_sqlstate(void)
 		 "pg_replica.passfile"},
 		{{"28000", "kein pg_hba.conf-Eintrag für Host »h«"}, PGR_REFUSAL_DENIED, "pg_hba.conf"},
 		{{"42501", "keine Berechtigung für Datenbank »postgres«"}, PGR_REFUSAL_DENIED, "GRANT CONNECT"},
+		{{"42501", "does not admit", .file = "admission.c"}, PGR_REFUSAL_DENIED, "allow_other_replication"},
 		{{"53300", "tut mir leid, schon zu viele Verbindungen"}, PGR_REFUSAL_DENIED, "in use"},
 		{{"55000", "Datenbank »postgres« akzeptiert gegenwärtig keine Verbindungen"},
 		 PGR_REFUSAL_DENIED,

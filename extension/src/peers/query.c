@@ -150,7 +150,7 @@ what_to_do(const PgrQuery *query, const char *text)
 								   "its VALID UNTIL";
 	if (strcmp(sqlstate, "28P01") == 0 && (flaw = pgr_password_file_flaw()) != NULL)
 		return flaw;
-	if (strcmp(sqlstate, "42501") == 0 && strstr(text, "pg_replica.allow_other_replication") != NULL)
+	if (strcmp(sqlstate, "42501") == 0 && strstr(text, ", admission.c:") != NULL)
 		return "set pg_replica.allow_other_replication = on there";
 	/* PostgreSQL has one SQLSTATE for a missing privilege and for a file that cannot be opened for writing. */
 	if (strcmp(sqlstate, "42501") == 0 && strstr(text, ", md.c:") != NULL)
@@ -169,7 +169,7 @@ static bool
 is_lost(const char *sqlstate, const char *text)
 {
 	return strncmp(sqlstate, "57P0", 4) == 0 ||
-		   (strcmp(sqlstate, "55000") == 0 && strstr(text, "pg_replica.allow_other_replication") != NULL);
+		   (strcmp(sqlstate, "55000") == 0 && strstr(text, ", admission.c:") != NULL);
 }
 
 /* Whether libpq itself has refused the server. It has no SQLSTATE for that, but its words are English here. */
