@@ -111,10 +111,9 @@ public final class FollowedCluster {
         return Optional.empty();
     }
 
-    /** Whether this cluster and the other one each have a primary that accepts writes to the same database. */
-    public static boolean bothTakeWrites(Turn turn) {
-        return isReached(turn) && turn.other.cluster().systemIdentifier() == turn.observed.systemIdentifier()
-                && Primary.takingWrites(turn).isPresent();
+    /** Whether the other cluster has a primary that accepts writes to the same database as this one's. */
+    public static boolean takesWrites(Turn turn) {
+        return isReached(turn) && turn.other.cluster().systemIdentifier() == turn.observed.systemIdentifier();
     }
 
     /** A node that still receives WAL from the other cluster after promote_cluster(): its report can change. */

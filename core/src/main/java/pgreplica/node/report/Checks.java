@@ -139,7 +139,7 @@ public final class Checks {
                             + "lost, call pg_replica.promote_cluster().");
         }
         String confusion = FollowedCluster.confusion(turn).orElse("");
-        if (confusion.isEmpty() && FollowedCluster.bothTakeWrites(turn)) {
+        if (confusion.isEmpty() && FollowedCluster.takesWrites(turn) && Primary.takingWrites(turn).isPresent()) {
             return row("other cluster", other.words(), "both sites accept writes",
                     "Stop the applications at one site. At the site that was taken over, correct "
                             + "pg_replica.other_cluster on all nodes, so that it refuses writes.");
