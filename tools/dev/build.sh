@@ -336,7 +336,7 @@ build_debs_for_tests() {
     local classes
     classes=$(grep -rlE 'offerPackage\(|extends OnAnsibleHosts' cluster-tests/src | sed 's,.*/,,; s,\.java,,')
     [[ $EUID = 0 && -d /usr/include/postgresql/$OWN ]] || return 0
-    if [[ $1 != *-Dtest=* || $1 == *'*Test'* ]] || grep -qwF "$classes" <<<"$1"; then build_debs; fi
+    if [[ $1 != *-Dtest=* || $1 == *[=,]'*Test'* ]] || grep -qwF "$classes" <<<"$1"; then build_debs; fi
 }
 
 deb_in_its_debian() {
