@@ -71,9 +71,8 @@
               <goal>install-file</goal>
             </goals>
             <configuration>
-              <file>relocation.pom</file>
-              <pomFile>relocation.pom</pomFile>
-              <packaging>pom</packaging>
+              <file>${project.build.directory}/${project.build.finalName}.jar</file>
+              <pomFile>former.pom</pomFile>
             </configuration>
           </execution>
         </executions>

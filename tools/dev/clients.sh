@@ -24,9 +24,12 @@ install_java_library() (
     # The recipe of pg_replica 1.6.0 names the version 1.0.0.
     sed '/pg-replica-jdbc/{n;s/>.*</>1.0.0</}' pom.xml >former.xml
     quiet_maven -f former.xml dependency:build-classpath -Dmdep.outputFile=former
+    cp "$(tr : '\n' <former | grep pg-replica-jdbc)" former.jar
     quiet_maven dependency:purge-local-repository -DmanualInclude=pgreplica:pg-replica-jdbc -DreResolve=false
     quiet_maven dependency:build-classpath -Dmdep.outputFile="$1"
-    cmp former "$1" || die "the version 1.0.0 of the Java library does not lead to the present one"
+    cmp former.jar "$(tr : '\n' <"$1" | grep pg-replica-jdbc)" ||
+        die "the version 1.0.0 of the Java library is not the present one"
+    grep -q /postgresql- former || die "the version 1.0.0 of the Java library comes without pgjdbc"
 )
 
 # Applications through one sequence of faults: on this machine's server, on 18, and with a planted bug that they must
