@@ -1,6 +1,7 @@
 package pgreplica.clustertests.clients;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeFalse;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.harness.Await.LIMIT;
@@ -23,7 +24,10 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 
+import pgreplica.clustertests.clients.PrintedClients.Library;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -51,8 +55,6 @@ class ClientRecipesTest {
     /** These rely on TCP timeouts, and the kernel of a frozen primary still answers. */
     private static final Set<String> WAIT_FOR_THE_THAW = Set.of("libpq", TIGHT_LIBPQ, "sqlalchemy", "django", "rails",
             "pdo", "pgx", "PgBouncer without errors");
-    private static final Set<String> WITH_OUR_LIBRARIES = Set.of("JDBC", "HikariCP", "Spring Boot", "pg", "knex",
-            "kysely", "drizzle", "prisma");
     /** An insert notes its time, and then waits while anybody holds the advisory lock. */
     private static final String TABLES = """
             create extension pg_replica;
@@ -73,12 +75,15 @@ class ClientRecipesTest {
         return Cluster.of(3).namespaces().set("pg_replica.http_listen", "*:8008").set("max_connections", "200").start();
     }
 
-    @Test
+    /** After a fault all clients log in at once. All groups together would measure the lack of processors. */
+    @ParameterizedTest
+    @EnumSource
     @Guards(P11)
-    void eachRecipeCommitsAgainInTime() throws Exception {
+    void eachRecipeCommitsAgainInTime(Library library) throws Exception {
         try (var cluster = startCluster(); var clients = new PrintedClients(cluster)) {
             cluster.awaitWhole().awaitPrimary().sql("app", TABLES);
-            var names = clients.start();
+            var names = clients.start(library);
+            assumeFalse(names.isEmpty(), "Node.js is missing");
             var medians = new TreeMap<String, String>();
             var late = new ArrayList<String>();
             for (var fault : FAULTS) {
@@ -90,7 +95,7 @@ class ClientRecipesTest {
                         var times = rounds.stream().map(round -> round.get(name)).sorted().toList();
                         double median = (times.get((ROUNDS - 1) / 2) + times.get(ROUNDS / 2)) / 2;
                         cell = "%.1f".formatted(median);
-                        if (times.getLast() > limit(name, fault) || (WITH_OUR_LIBRARIES.contains(name) && median > 3))
+                        if (times.getLast() > limit(name, fault) || (library != Library.NONE && median > 3))
                             late.add(name + " after " + fault + ": " + times);
                     }
                     medians.merge(name, " " + cell + " |", String::concat);
@@ -109,7 +114,7 @@ class ClientRecipesTest {
         try (var cluster = startCluster(); var clients = new PrintedClients(cluster)) {
             var primary = cluster.awaitWhole().awaitPrimary();
             primary.sql("app", TABLES);
-            var names = clients.start();
+            var names = clients.start(Library.values());
             awaitCommits(primary, Instant.now(), names, clients::logs);
             String meanwhile;
             try (var holder = Session.open(primary.superuser("app"), LIMIT)) {
@@ -142,6 +147,8 @@ class ClientRecipesTest {
             }
             cluster.awaitPrimary().sql("app", TABLES);
             var target = address + ":" + cluster.awaitPrimary().spec().port();
+            // The program with asyncpg ends if it cannot create its pool.
+            VirtualAddressTest.awaitClientsOn(cluster.awaitPrimary(), address);
             var names = clients.startOnVirtualAddress(target);
             for (var fault : List.of("host gone", "freeze")) {
                 var slowest = new ArrayList<Double>();

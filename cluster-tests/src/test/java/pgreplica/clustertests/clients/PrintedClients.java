@@ -37,6 +37,11 @@ import pgreplica.harness.run.Ports;
  * into the table "orders" every 50 ms.
  */
 public final class PrintedClients implements AutoCloseable {
+    /** Which of our libraries a client uses. */
+    enum Library {
+        NONE, JAVA, NODE
+    }
+
     public static final int SECONDS = 1800;
     private static final String NODE = System.getProperty("pgreplica.node");
     private static final Path RECIPES = Path.of(System.getProperty("user.dir")).resolveSibling("clients/recipes");
@@ -67,8 +72,19 @@ public final class PrintedClients implements AutoCloseable {
     }
 
     /** Returns the names of the clients. The database needs the extension. */
-    public List<String> start() throws IOException {
+    List<String> start(Library... libraries) throws IOException {
         Jdbc.offerTls(cluster);
+        for (var library : libraries) {
+            switch (library) {
+                case NONE -> startWithoutLibrary();
+                case JAVA -> startWithJavaLibrary();
+                case NODE -> startWithNodePool();
+            }
+        }
+        return names;
+    }
+
+    private void startWithoutLibrary() throws IOException {
         python("HAProxy", "postgresql://app@127.0.0.1:" + startHaproxy() + "/app");
         pgbouncer("PgBouncer behind HAProxy", blocks("proxies.md", "PgBouncer").stream()
                 .map(block -> block.replace("5000", ports.getFirst().toString())).toList(), ports.get(1));
@@ -82,14 +98,16 @@ public final class PrintedClients implements AutoCloseable {
         client("pgx", "env", urlFor("pgx"), System.getProperty("pgreplica.pgx"));
         asyncpg(withAddresses(blocks("asyncpg").getFirst()));
         pdo();
-        jdbc(blocks("JDBC").get(3) + REQUIRE_TLS);
-        hikari("HikariCP", blocks("JDBC").get(3) + REQUIRE_TLS, "");
         var without = blocks("JDBC without the library");
         hikari("JDBC through HAProxy", without.getFirst() + "?sslmode=disable", "");
         hikari("JDBC with socketTimeout=3", without.get(1) + "&sslmode=disable", without.get(2));
+        if (NODE != null) postgresJs();
+    }
+
+    private void startWithJavaLibrary() throws IOException {
+        jdbc(blocks("JDBC").get(3) + REQUIRE_TLS);
+        hikari("HikariCP", blocks("JDBC").get(3) + REQUIRE_TLS, "");
         spring();
-        if (NODE != null) node();
-        return names;
     }
 
     /** Starts the clients of docs/virtual-address.md, and returns their names. */
@@ -150,9 +168,13 @@ public final class PrintedClients implements AutoCloseable {
                         + SpringWriter.class.getName());
     }
 
-    private void node() throws IOException {
+    private void startWithNodePool() throws IOException {
+        if (NODE == null) return;
         client("pg", "env", urlFor("node"), "node", NODE + "/test/writers.js");
         names.addAll(List.of("knex", "kysely", "drizzle", "prisma"));
+    }
+
+    private void postgresJs() throws IOException {
         // A bug of this driver can end its process, so the manual asks for a supervisor.
         var supervisor = "trap 'kill $!; exit' TERM; while :; do \"$@\" & wait $!; done";
         client("postgres.js", "env", "-C", NODE, "sh", "-c", supervisor, "-", "node", "--input-type=module", "-e", """

@@ -155,7 +155,7 @@ class VirtualAddressTest {
         Exec.run(List.of("chmod", "755", file.toString()));
     }
 
-    private static void awaitClientsOn(Node primary, String address) {
+    static void awaitClientsOn(Node primary, String address) {
         var asked = List.of(primary.program("psql"), "-XAtc", "select current_setting('pg_replica.node_name')");
         var to = Map.of("PGHOST", address, "PGPORT", "" + primary.spec().port(), "PGUSER", primary.application().user(),
                 "PGPASSWORD", primary.application().password(), "PGDATABASE", primary.application().database(),
