@@ -46,6 +46,16 @@ class ChangeCauseTest {
         assertThat(loggedRules()).isEmpty();
     }
 
+    /** On a busy volume the former primary stores its vote late, and its report comes with that vote. */
+    @Test
+    void aSwitchoverWithoutTheVoteOfTheFormerPrimary() {
+        var term = cluster.member("n1").state.raft().term();
+        cluster.loses = (from, _) -> from.name().equals("n1")
+                && !cluster.member("n2").state.raft().term().equals(term);
+        ask("n1", new Request.Switchover(new NodeId("n2"), false));
+        expect("switchover", NO_LOSS);
+    }
+
     @Test
     void aStop() {
         cluster.give("n1", new Event.HandoverSeen(0, true, true));

@@ -16,13 +16,16 @@ final class Predecessor {
         if (turn.cluster.lastServing().isEmpty()) return true;
         var last = turn.cluster.lastServing().get();
         if (last.node().equals(turn.self()) || Primary.endOfStopped(turn, last).isPresent()) return true;
+        boolean planned = switch (Primary.whyLastLeft(turn)) {
+            case SWITCHOVER, STOP, RESTART -> true;
+            default -> false;
+        };
+        // A primary that is still shutting down reports no end. Its successor had every commit before that began.
+        if (planned && turn.mandate().isApproved()) return true;
         var report = Reports.of(turn).get(last.node());
         if (report == null || !report.endProven() || !report.timeline().equals(last.timeline())) return false;
         // A primary that handed over may have written more behind its closed fence, but acknowledged none of it.
-        boolean handedOver = switch (Primary.whyLastLeft(turn)) {
-            case SWITCHOVER, STOP, RESTART -> report.primary() && turn.mandate().isHandover();
-            default -> false;
-        };
+        boolean handedOver = planned && report.primary() && turn.mandate().isHandover();
         return handedOver || !report.end().isAfter(OwnData.end(turn));
     }
 }
