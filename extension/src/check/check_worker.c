@@ -10,6 +10,7 @@
 #include "base/own_session.h"
 #include "check/check.h"
 #include "check/differences.h"
+#include "peers/other_cluster.h"
 #include "settings/settings.h"
 #include "shared_settings/shared_settings.h"
 #include "state/published_tables.h"
@@ -35,14 +36,19 @@ repeat_others(PgrTableWriter *table, const PgrTable *before)
 			pgr_table_add(table, before->rows[row]);
 }
 
-/* That node may only have restarted, so it is asked again at the next turn. */
+/* That node may only have restarted, or the link to the other site was down.  So it is asked again at the next turn. */
 static bool
 has_failed_connection(const PgrTable *before)
 {
 	for (int row = 0; row < before->n_rows; row++)
-		if (strncmp(pgr_table_value(before, row, "setting"), "connection to ", 14) == 0 &&
+	{
+		const char *setting = pgr_table_value(before, row, "setting");
+
+		if ((strncmp(setting, "connection to ", 14) == 0 || pgr_is_other_cluster(setting)) &&
+			strcmp(pgr_table_value(before, row, "of_the_others"), "true") == 0 &&
 			strcmp(pgr_table_value(before, row, "ok"), "false") == 0)
 			return true;
+	}
 	return false;
 }
 

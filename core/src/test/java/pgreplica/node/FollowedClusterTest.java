@@ -574,6 +574,19 @@ class FollowedClusterTest {
         assertThat(cluster.log).anyMatch(line -> line.contains("rule 23"));
     }
 
+    @Test
+    void checkDoesNotBlameTheOtherSiteForStreamingFromThisOne() {
+        var streaming = new OtherCluster(false, "has a server at b1:5432 that still streams from a primary", 0,
+                new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, true);
+        cluster.abroad = Optional.empty();
+        for (var seen : List.of(streaming, REFUSING)) {
+            for (var name : List.of("n1", "n2", "n3")) cluster.give(name, new Event.OtherClusterSeen(seen));
+            cluster.run(2000);
+            assertThat(problemWithOtherCluster())
+                    .isEqualTo(seen == streaming ? "" : "the other cluster " + seen.words());
+        }
+    }
+
     /** The first site returns, and does not find the new primary here. */
     @Test
     void checkReportsThatBothSitesAcceptWrites() {

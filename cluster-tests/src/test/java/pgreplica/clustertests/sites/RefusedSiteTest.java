@@ -14,7 +14,9 @@ import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
+import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.Guards;
@@ -23,6 +25,7 @@ import pgreplica.harness.Blueprint;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Layout;
 import pgreplica.harness.Node;
+import pgreplica.harness.run.Ports;
 
 /** The first site runs, and does not let the standby cluster in. */
 @Tag("cluster")
@@ -78,6 +81,32 @@ class RefusedSiteTest {
             awaitReason(follower, "is a witness");
             follow("When the first site is lost", 0, second);
             insert(second, 2);
+        }
+    }
+
+    /** The check behind the metrics asks other servers a minute after a reload, and then less and less often. */
+    @Test
+    @Guards(P11)
+    void theMetricsForgetAFailedLoginToTheOtherSiteAtTheNextCheck() throws IOException {
+        try (var first = Cluster.of(1).start(); var second = found(1)) {
+            var primary = first.awaitPrimary();
+            var follower = second.nodes().getFirst();
+            name(second, "host=a1,a2,a3", first);
+            follow("Start the standby cluster", 0, second);
+            awaitFollowing(second, first);
+            int port = Ports.reserve(1, first.blueprint().home()).getFirst();
+            follower.reconfigure(Map.of("pg_replica.http_listen", "127.0.0.1:" + port));
+            primary.sql(ROLE + " password 'another'");
+            follower.sql("select pg_reload_conf()");
+            var problem = "pg_replica_check_problem{check=\"other cluster\"} 1";
+            Await.condition("the metrics have the problem", LIMIT, () -> SecondSiteTest.metrics(port).contains(problem),
+                    follower::describe);
+
+            // A break in the stream changes what the node knows, which brings the next check forward.
+            primary.sql(ROLE + " password '" + first.blueprint().passwords().replication() + "'");
+            cutOff(primary);
+            Await.condition("the metrics have no problem", Duration.ofSeconds(40),
+                    () -> !SecondSiteTest.metrics(port).contains(problem), follower::describe);
         }
     }
 

@@ -407,7 +407,7 @@ class SecondSiteTest {
         assertThat(metrics(port)).contains("\npg_replica_member_problem{member=\"" + node.name() + "\"} 0\n");
     }
 
-    private static String metrics(int port) {
+    static String metrics(int port) {
         try (var answer = URI.create("http://127.0.0.1:" + port + "/metrics").toURL().openStream()) {
             return new String(answer.readAllBytes(), StandardCharsets.UTF_8);
         } catch (IOException notYet) {
