@@ -65,7 +65,9 @@ public final class BusySite implements AutoCloseable {
         var builder = Cluster.of(layout.nodes()).layout(layout).version(version).syncMode(syncMode).untraced()
                 .defaultSegments().ownDisksOf(LoopDisk.DEFAULT_MEGABYTES)
                 .set("shared_buffers", (64 + pages / 32) + "MB").set("max_wal_size", "2GB")
-                .set("checkpoint_timeout", "15min").set("wal_compression", "pglz");
+                .set("checkpoint_timeout", "15min").set("wal_compression", "pglz")
+                // Else the checkpointer's flush of WAL, and every commit with it, waits behind its pages in its cgroup.
+                .set("checkpoint_flush_after", "0");
         build.ifPresent(builder::build);
         cluster = builder.start();
         try {
