@@ -10,7 +10,6 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.ObjDoubleConsumer;
 import java.util.stream.Stream;
-import pgreplica.harness.Acknowledgement;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
@@ -67,8 +66,7 @@ final class LargeSite {
             bringBack(event, primary, limits);
             long back = System.nanoTime();
             writer.awaitRowAfter(back, _ -> true, LIMIT);
-            if (event == LargeBench.Case.switchover)
-                figure.accept("mean commit on the new primary", meanCommit(writer, primary));
+            if (event == LargeBench.Case.switchover) watchSuccessor(writer, primary);
             if (load.isDone()) throw new HarnessException("the clients have failed", load.exceptionNow());
             figure.accept("longest pause of writes", longestPause(writer.stop(), began));
             boolean cloned = primary.logSince(mark).contains("clones ");
@@ -84,9 +82,7 @@ final class LargeSite {
             throttle(limits, primary, List.of());
             for (var standby : cluster.others(primary))
                 throttle(limits, standby, busy ? List.of(volumes.add(standby)) : List.of());
-            // A successor's commits after a switchover are to feel its checkpoint.
-            for (var node : event == LargeBench.Case.switchover ? List.of(primary) : cluster.nodes())
-                giveCheckpointsTheirOwnQueue(limits, node);
+            for (var node : cluster.nodes()) giveCheckpointsTheirOwnQueue(limits, node);
             writer.awaitRows(busy ? 1000 : 100);
             long began = System.nanoTime();
             if (plain) byHand(event, primary);
@@ -124,8 +120,8 @@ final class LargeSite {
         return event == LargeBench.Case.crash || event == LargeBench.Case.busy;
     }
 
-    /** Returns the commits of the next primary's first seconds, in which it must stay the primary. */
-    private static List<Acknowledgement> watchSuccessor(Writer writer, Node former) {
+    /** Waits for the next primary's first seconds, in which it must stay the primary. */
+    private static void watchSuccessor(Writer writer, Node former) {
         long since = writer.acknowledged().getFirst().nanos();
         var first = writer.awaitRowAfter(since, node -> !node.equals(former.name()), LIMIT);
         long end = first.nanos() + WATCHED.toNanos();
@@ -133,12 +129,6 @@ final class LargeSite {
         var later = writer.acknowledged().stream().filter(row -> row.sentNanos() > first.nanos()).toList();
         if (!later.stream().allMatch(row -> row.node().equals(first.node())))
             throw new HarnessException(first.node() + " did not stay the primary");
-        return later.stream().filter(row -> row.sentNanos() < end).toList();
-    }
-
-    private static double meanCommit(Writer writer, Node former) {
-        return watchSuccessor(writer, former).stream().mapToLong(row -> row.nanos() - row.sentNanos()).average()
-                .orElseThrow() / 1e6;
     }
 
     private void byHand(LargeBench.Case event, Node primary) {
