@@ -20,7 +20,7 @@ final class Predecessor {
             case SWITCHOVER, STOP, RESTART -> true;
             default -> false;
         };
-        // A primary that is still shutting down reports no end. Its successor had every commit before that began.
+        // On a busy volume its report comes late, with its vote. It handed over only after its writes had stopped.
         if (planned && turn.mandate().isApproved()) return true;
         var report = Reports.of(turn).get(last.node());
         if (report == null || !report.endProven() || !report.timeline().equals(last.timeline())) return false;
