@@ -381,7 +381,7 @@ look(PgrQuery *query, PgrOtherCluster *seen)
 	SpinLockRelease(&shared->mutex);
 	seen->reached = false;
 	patience_ends_ms = pgr_now_ms() + CONNECT_WITHIN_MS;
-	if (logs_in && !pgr_other_connect_to_primary(query, shared->has_own_primary))
+	if (logs_in && !pgr_other_connect_to_primary(query, shared->has_own_primary, &seen->still_streams))
 		return false;
 	/* A primary that has just accepted the login runs, even if it is too slow to answer. */
 	seen->may_have_primary = logs_in;
@@ -440,7 +440,7 @@ pgr_other_loop(void)
 	pgr_conninfo_forget_environment();
 	while (how_often_named() == looks_at)
 	{
-		seen.may_have_primary = false;
+		seen.may_have_primary = seen.still_streams = false;
 		if (!look(&query, &seen))
 		{
 			seen.may_have_primary = seen.may_have_primary || query.refusal == PGR_REFUSAL_DENIED;

@@ -29,6 +29,7 @@ typedef struct PgrOtherCluster
 {
 	bool reached;		   /* a primary that accepts writes has answered */
 	bool may_have_primary; /* if none has: the answers of its servers do not rule one out */
+	bool still_streams;	   /* the reason for that is a standby there that streams */
 	char words[PGR_OTHER_WORDS_SIZE];
 	uint64 system_identifier;
 	uint32 n_steps;

@@ -112,7 +112,7 @@ other_server_streams(const PgrQuery *patience, const PgrOtherServer *server)
 
 /* A server that starts, stops or is a standby without a primary takes no commits, and so leaves no doubt. */
 bool
-pgr_other_connect_to_primary(PgrQuery *query, bool has_own_primary)
+pgr_other_connect_to_primary(PgrQuery *query, bool has_own_primary, bool *still_streams)
 {
 	char doubt[sizeof(query->problem)] = "";
 	char others[sizeof(query->problem)] = "";
@@ -129,10 +129,13 @@ pgr_other_connect_to_primary(PgrQuery *query, bool has_own_primary)
 		/* The standbys of a cluster that follows this one stream from the primary here. */
 		else if (!has_own_primary && strstr(query->problem, PGR_IS_READ_ONLY) != NULL &&
 				 other_server_streams(query, &server))
+		{
+			*still_streams = true;
 			snprintf(doubt, sizeof(doubt),
 					 "has a server at %s that still streams from a primary that is not reached from here: wait a "
 					 "minute, or see that pg_replica.other_cluster lists all nodes",
 					 server.name);
+		}
 		else
 			strlcat(others, query->problem, sizeof(others));
 	}

@@ -158,7 +158,7 @@ public final class HostEventCodec {
 
     private static OtherCluster readOther(ByteReader in) {
         return new OtherCluster(in.bool(), in.str(), in.i64(), ClusterCodec.readAncestry(in), Words.readLsn(in),
-                Words.readLsn(in), in.bool(), in.bool(), in.bool());
+                Words.readLsn(in), in.bool(), in.bool(), in.bool(), in.bool());
     }
 
     static void writeOther(ByteWriter out, OtherCluster cluster) {
@@ -171,6 +171,7 @@ public final class HostEventCodec {
         out.bool(cluster.checkpointed());
         out.bool(cluster.hasOtherWal());
         out.bool(cluster.mayHavePrimary());
+        out.bool(cluster.stillStreams());
     }
 
     private static HostEvent.File readFile(ByteReader in) {

@@ -30,10 +30,10 @@ class FollowedClusterTest {
     private static final int AGES = 20_000;
     /** The other cluster as the host tells it before its first look. */
     private static final OtherCluster NAMED = new OtherCluster(false, "", 0,
-            new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, false);
+            new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, false, false);
     /** The other cluster as the host tells it when a server there refuses the login. */
     private static final OtherCluster REFUSING = new OtherCluster(false, "has a server at a1:5432 that refuses", 0,
-            new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, true);
+            new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, true, false);
 
     private SmallCluster cluster;
     private SmallCluster.Member other;
@@ -577,7 +577,7 @@ class FollowedClusterTest {
     @Test
     void checkDoesNotBlameTheOtherSiteForStreamingFromThisOne() {
         var streaming = new OtherCluster(false, "has a server at b1:5432 that still streams from a primary", 0,
-                new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, true);
+                new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, true, true);
         cluster.abroad = Optional.empty();
         for (var seen : List.of(streaming, REFUSING)) {
             for (var name : List.of("n1", "n2", "n3")) cluster.give(name, new Event.OtherClusterSeen(seen));

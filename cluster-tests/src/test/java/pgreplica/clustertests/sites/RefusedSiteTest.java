@@ -84,6 +84,25 @@ class RefusedSiteTest {
         }
     }
 
+    /** Until a node has heard of its own primary, it cannot tell which primary the other site streams from. */
+    @Test
+    @Guards(P11)
+    void aRestartedNodeDoesNotBlameTheSiteThatFollowsIt() throws IOException {
+        try (var first = Cluster.of(3).start(); var second = found(1)) {
+            var standby = first.others(first.awaitPrimary()).getFirst();
+            name(second, "host=a1,a2,a3", first);
+            follow("Start the standby cluster", 0, second);
+            awaitFollowing(second, first);
+            list(standby, second.nodes().getFirst());
+            for (int round = 0; round < 3; round++) {
+                standby.restart();
+                standby.awaitStreaming(LIMIT);
+                Await.staysTrue("check() has no problem", Duration.ofSeconds(2), () -> problems(standby).isEmpty(),
+                        () -> problems(standby));
+            }
+        }
+    }
+
     /** The check behind the metrics asks other servers a minute after a reload, and then less and less often. */
     @Test
     @Guards(P11)

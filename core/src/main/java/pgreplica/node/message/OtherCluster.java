@@ -20,14 +20,15 @@ import pgreplica.cluster.Ancestry;
  * @param hasOtherWal    its WAL differs from that here, where the two timelines' histories say that it is the same
  * @param mayHavePrimary it is not reached, but its servers' answers do not rule a primary out, as when a login is
  *                       refused
+ * @param stillStreams   the reason for {@code mayHavePrimary} is a standby there that streams
  */
 public record OtherCluster(boolean reached, String words, long systemIdentifier, Ancestry ancestry, Lsn end, Lsn oldest,
-        boolean checkpointed, boolean hasOtherWal, boolean mayHavePrimary) {
+        boolean checkpointed, boolean hasOtherWal, boolean mayHavePrimary, boolean stillStreams) {
     /** This many promotions may have happened unseen, and their timelines may be in an archive (B13). */
     public static final int UNSEEN_TIMELINES = 10;
     public static final OtherCluster UNKNOWN = new OtherCluster(false,
             "was not looked for yet: see that pg_replica.other_cluster names it", 0, new Ancestry(List.of()),
-            Lsn.ZERO, Lsn.ZERO, false, false, false);
+            Lsn.ZERO, Lsn.ZERO, false, false, false, false);
 
     public boolean isSought() {
         return words.isEmpty();
@@ -36,8 +37,9 @@ public record OtherCluster(boolean reached, String words, long systemIdentifier,
     /** This state after a look that has found no primary. A refused login counts until the next look has ended. */
     public OtherCluster silent(OtherCluster look) {
         var why = look.isSought() ? "is being looked for" : look.words;
+        var lastEnded = look.isSought() ? this : look;
         return new OtherCluster(false, why, systemIdentifier, ancestry, end, oldest, checkpointed, false,
-                look.isSought() ? mayHavePrimary : look.mayHavePrimary);
+                lastEnded.mayHavePrimary, lastEnded.stillStreams);
     }
 
     /**

@@ -129,7 +129,7 @@ public final class Checks {
     private static List<String> otherCluster(Turn turn) {
         var other = turn.other.cluster();
         // A node that has just started does not know yet that those standbys stream from its own cluster's primary.
-        boolean streamsFromHere = !FollowedCluster.isFollowed(turn) && other.words().contains(" still streams ");
+        boolean streamsFromHere = !FollowedCluster.isFollowed(turn) && other.stillStreams();
         if (other.mayHavePrimary() && !streamsFromHere) {
             return row("other cluster", "", "the other cluster " + other.words(),
                     "Repair this login. Until then this node neither follows that cluster nor notices its promotion.");
