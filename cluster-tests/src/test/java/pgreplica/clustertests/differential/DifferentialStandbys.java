@@ -17,10 +17,14 @@ import pgreplica.harness.Blueprint;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
 import pgreplica.harness.wire.Session;
+import pgreplica.harness.wire.SqlFailure;
 
 /** The part "standbys" of ./dev differential: a second connection, pg_resetwal, and a stop during a promotion. */
 @Tag("cluster")
 class DifferentialStandbys {
+    /** Twice the five election timeouts for which commits wait before a node steps in. */
+    private static final Duration COMMITS_WAIT = Await.scaled(Duration.ofSeconds(30));
+
     @Test
     void standbysAreTreatedAsThePageSays() throws Exception {
         Comparison.of("standbys", _ -> {}, side -> {
@@ -33,17 +37,18 @@ class DifferentialStandbys {
 
     @Test
     void commitsThatWouldWaitForEverEndAsThePageSays() throws Exception {
-        Comparison.of("quorum", _ -> {}, side -> {
+        Comparison.of("quorum", builder -> builder.set("max_standby_streaming_delay", "-1"), side -> {
             side.makeSynchronous();
             var primary = side.primary();
             var paused = side.standby();
             side.cluster().others(primary).getFirst().stop();
+            stallDuringQuery(side, primary, paused);
             var state = "select pg_get_wal_replay_pause_state()";
             paused.sql("select pg_wal_replay_pause()");
             Await.condition("it pauses", LIMIT, () -> paused.sql(state).single().equals("paused"), paused::describe);
             primary.sql("create table unreplayed ()");
             Quorums.endReceiving(paused);
-            boolean resumes = Await.comesTrue(Await.scaled(Duration.ofSeconds(15)),
+            boolean resumes = Await.comesTrue(COMMITS_WAIT,
                     () -> paused.sql(state).single().equals("not paused"));
             side.note("a paused standby that commits need", resumes ? "resumes" : "stays paused");
 
@@ -60,6 +65,32 @@ class DifferentialStandbys {
                 single.destroyForcibly().waitFor();
             }
         }).isAsThePageSays();
+    }
+
+    /** The only standby confirms nothing, as with a volume that hangs, and its replay waits for a query. */
+    private static void stallDuringQuery(Side side, Node primary, Node standby) throws Exception {
+        primary.sql("create table report as select 1");
+        side.awaitReplay(standby);
+        var query = new FutureTask<>(() -> {
+            try (var session = Session.open(standby.superuser("postgres"), LIMIT)) {
+                return session.query("select pg_sleep(600) from report", LIMIT);
+            }
+        });
+        Thread.startVirtualThread(query);
+        var running = " from pg_stat_activity where wait_event = 'PgSleep' and query like '%report'";
+        Await.condition("the query runs", LIMIT, () -> !standby.sql("select" + running).values().isEmpty(),
+                standby::describe);
+        primary.sql("drop table report");
+        standby.freezeTitled("walreceiver");
+        var commit = new FutureTask<>(() -> primary.sql("postgres", "create table unconfirmed ()", LIMIT));
+        Thread.startVirtualThread(commit);
+        boolean ends = Await.comesTrue(COMMITS_WAIT, query::isDone);
+        side.note("a conflicting query on a standby that commits wait for",
+                ends && query.exceptionNow() instanceof SqlFailure failure ? failure.sqlState() : "goes on");
+        standby.thaw();
+        standby.sql("select pg_cancel_backend(pid)" + running);
+        commit.get();
+        side.awaitReplay(standby);
     }
 
     private static void connectAgain(Side side, Node standby) {
