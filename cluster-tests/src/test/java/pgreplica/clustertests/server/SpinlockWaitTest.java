@@ -1,0 +1,79 @@
+package pgreplica.clustertests.server;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+import static pgreplica.harness.Await.LIMIT;
+
+import java.io.IOException;
+import java.io.RandomAccessFile;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.run.Account;
+import pgreplica.harness.run.Exec;
+import pgreplica.harness.run.ProcessTable;
+
+/**
+ * Since PostgreSQL 16, a process that sleeps for a spinlock notes that as its wait event. The children of the assistant
+ * have detached from the shared memory in which the assistant notes its own.
+ */
+@Tag("cluster")
+class SpinlockWaitTest {
+    @Test
+    void aChildOfTheAssistantSurvivesAWaitForASpinlock() throws IOException {
+        assumeTrue(Account.isRoot(), "writing to the memory of a server needs root");
+        try (var cluster = Cluster.of(1).start()) {
+            var node = cluster.awaitPrimary();
+            Await.condition("the resolver and the disk probe run", LIMIT, () -> children(node).size() == 2,
+                    node::describe);
+            var former = children(node);
+            long postmaster = node.postmaster().orElseThrow();
+            try (var memory = new RandomAccessFile("/proc/" + postmaster + "/mem", "rw")) {
+                // The spinlock is the first byte of what this variable points to.
+                memory.seek(addressOf("pgr_addresses", postmaster));
+                long lock = Long.reverseBytes(memory.readLong());
+                memory.seek(lock);
+                memory.write(1);
+                try {
+                    // A new resolver asks for that lock at once.
+                    ProcessTable.signal("KILL", former);
+                    Await.condition("the assistant has new children", LIMIT,
+                            () -> !children(node).isEmpty() && Collections.disjoint(children(node), former),
+                            node::describe);
+                    Await.staysTrue("no process crashes", Duration.ofSeconds(1),
+                            () -> cluster.blueprint().crashes().reports().isEmpty(), node::describe);
+                    assertThat(children(node)).hasSize(2);
+                } finally {
+                    memory.seek(lock);
+                    memory.write(0);
+                }
+            }
+        }
+    }
+
+    private static List<Long> children(Node node) {
+        var family = node.processesTitled("pg_replica assistant");
+        return node.processes().stream().filter(entry -> family.contains(entry.parent()))
+                .map(ProcessTable.Entry::pid).toList();
+    }
+
+    /** Where a process has a variable of pg_replica.so. */
+    private static long addressOf(String variable, long pid) throws IOException {
+        var first = Files.readAllLines(Path.of("/proc/" + pid + "/maps")).stream()
+                .filter(line -> line.endsWith("/pg_replica.so")).findFirst().orElseThrow();
+        var library = "/proc/" + pid + "/root" + first.substring(first.indexOf('/'));
+        var symbol = Exec.run(List.of("nm", library)).lines().filter(line -> line.endsWith(" " + variable))
+                .findFirst().orElseThrow();
+        return Long.parseLong(first.substring(0, first.indexOf('-')), 16)
+                + Long.parseLong(symbol.substring(0, symbol.indexOf(' ')), 16);
+    }
+}
