@@ -6,7 +6,6 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.harness.Await.LIMIT;
 
 import java.time.Duration;
-import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.Checks;
@@ -62,12 +61,16 @@ class FirstWritesTest {
     @Tag("long")
     void aWorkerIsRefusedAfterAMinute() throws Exception {
         try (var cluster = with("pg_cron"); var links = new Links(cluster)) {
-            // Otherwise the promoted node would hand over to this one before the minute is over.
-            cluster.node("n3").reconfigure(Map.of("pg_replica.priority", "0"));
-            start(cluster, links).sql("create extension pg_cron; create table t (i int);"
+            var primary = start(cluster, links);
+            primary.sql("create extension pg_replica; create extension pg_cron; create table t (i int);"
                     + " select cron.schedule('@reboot', 'insert into t values (1)')");
             var promoted = promoteWithoutStandby(cluster, links);
             long mark = promoted.logMark();
+            // A primary that has lacked standbys for 10 s would hand over to the remaining one.
+            var standby = cluster.others(primary).stream().filter(node -> node != promoted).findFirst().orElseThrow();
+            standby.sql("alter system set pg_replica.priority = 0");
+            standby.sql("select pg_reload_conf()");
+            awaitTrue(promoted, "select priority = 0 from pg_replica.members() where node = '" + standby + "'");
             Await.staysTrue("the launcher waits", Duration.ofSeconds(50),
                     () -> !promoted.logSince(mark).contains("cannot write"), promoted::describe);
             awaitWaiting(promoted, "backend_type = 'pg_cron launcher'", 1);
