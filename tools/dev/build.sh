@@ -302,7 +302,7 @@ can_boot() {
 deb_here() {
     build_debs
     if can_boot; then
-        try_debs / "$(cat "$BUILD/debs")"
+        one_installation_at_a_time try_debs / "$(cat "$BUILD/debs")"
     else
         say "NOT TESTED: the packages' installation, which needs root, namespaces, cgroup2 and systemd"
     fi

@@ -31,6 +31,13 @@ show_progress() {
     done
 }
 
+# Runs the command $@, which installs packages or tries one of ours, when no other such command of this clone runs. Ours
+# are tried on top of this machine's files, and would see dpkg's database half written and the files of without_servers.
+one_installation_at_a_time() {
+    flock 8
+    "$@" 8>&-
+} 8>"$BUILD/install.lock"
+
 # Runs the command $@, during which Debian's packages start no service and make no cluster "main". A policy of the
 # administrator stays. Ours applies to this command alone, so it does no harm if a kill leaves it behind.
 without_servers() (
@@ -60,8 +67,8 @@ install_packages() {
     update_package_lists || return 1
     new=$(LC_ALL=C apt-get install --simulate "$@" 2>/dev/null | sed -n 's/^Inst \([^ ]*\) (.*/\1/p') || true
     echo "   $(wc -w <<<"$new") new packages with their dependencies; apt writes to ${log#"$ROOT/"}" >&2
-    DEBIAN_FRONTEND=noninteractive without_servers apt-get install -q -y -o DPkg::Lock::Timeout=600 \
-        -o APT::Status-Fd=3 "$@" 3>&1 >>"$log" 2>&1 </dev/null | show_progress || {
+    DEBIAN_FRONTEND=noninteractive one_installation_at_a_time without_servers apt-get install -q -y \
+        -o DPkg::Lock::Timeout=600 -o APT::Status-Fd=3 "$@" 3>&1 >>"$log" 2>&1 </dev/null | show_progress || {
         tail -n 15 "$log" >&2
         say "could not install $names"
         return 1

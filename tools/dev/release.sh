@@ -112,7 +112,7 @@ rpm_package() {
         die "rpmbuild fails"
     }
     if can_boot; then
-        packaging/test/try-rpm "$work"/RPMS/*/*.rpm "$("$PG_CONFIG" --bindir)"
+        one_installation_at_a_time packaging/test/try-rpm "$work"/RPMS/*/*.rpm "$("$PG_CONFIG" --bindir)"
     else
         say "NOT TESTED: the package's installation, which needs root, namespaces, cgroup2 and systemd"
     fi
