@@ -50,8 +50,13 @@ class QuorumCommitTest {
                 for (var end : List.of(CANCEL, TERMINATE)) {
                     var name = "'" + strength + end.hashCode() + "'";
                     neverAnswered(primary, strength, "insert into t values (1)", end);
-                    neverAnswered(primary, strength, "begin; insert into t values (2); prepare transaction " + name,
-                            end);
+                    int preparer = neverAnswered(primary, strength,
+                            "begin; insert into t values (2); prepare transaction " + name, end);
+                    // The connection closes first. Until its backend lets go of it, the prepared transaction "is busy".
+                    Await.condition("the backend that prepared " + name + " has ended", LIMIT,
+                            () -> primary.sql("select count(*) from pg_stat_activity where pid = " + preparer).single()
+                                    .equals("0"),
+                            primary::describe);
                     neverAnswered(primary, strength, "commit prepared " + name, end);
                     neverAnswered(primary, strength, "begin; insert into t values (3); commit; select 1", end);
                     neverAnswered(primary, strength, "set pre_commit_writer.table_name = 't'", end);
@@ -312,8 +317,8 @@ class QuorumCommitTest {
         }
     }
 
-    /** The statement waits for a standby; then its wait is ended, and with it the connection. */
-    private static void neverAnswered(Node primary, String strength, String statement, String end) throws Exception {
+    /** The statement waits for a standby; then its wait is ended, and with it the connection. Returns the PID. */
+    private static int neverAnswered(Node primary, String strength, String statement, String end) throws Exception {
         try (var session = Session.open(primary.superuser("app"), LIMIT)) {
             session.query("set synchronous_commit = " + strength, LIMIT);
             var answer = CompletableFuture.supplyAsync(() -> answerTo(session, statement));
@@ -325,6 +330,7 @@ class QuorumCommitTest {
             primary.sql(end.formatted(session.backendPid()));
             assertThat(answer.get()).as("%s, synchronous_commit = %s, %s", statement, strength, end)
                     .isEqualTo("connection lost");
+            return session.backendPid();
         }
     }
 
