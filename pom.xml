@@ -6,7 +6,7 @@
 
   <groupId>pgreplica</groupId>
   <artifactId>parent</artifactId>
-  <version>1.7.0</version>
+  <version>1.8.0</version>
   <packaging>pom</packaging>
   <name>pg_replica</name>
 

@@ -7,7 +7,7 @@
   <parent>
     <groupId>pgreplica</groupId>
     <artifactId>parent</artifactId>
-    <version>1.7.0</version>
+    <version>1.8.0</version>
   </parent>
 
   <artifactId>harness</artifactId>

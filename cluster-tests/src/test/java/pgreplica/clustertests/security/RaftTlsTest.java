@@ -153,7 +153,7 @@ class RaftTlsTest {
     @Guards({P11, P12})
     @Tag("long")
     void aNodeOfRelease160KeepsItsVoteAndIsReported() {
-        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
+        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_1_6_0");
         try (var cluster = Cluster.of(3).untraced().create()) {
             cluster.install(former);
             cluster.startAll();

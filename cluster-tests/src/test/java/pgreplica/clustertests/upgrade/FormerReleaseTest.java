@@ -29,14 +29,14 @@ import pgreplica.harness.run.ServerCopy;
 
 /**
  * A cluster of a former release is upgraded to this one. PGREPLICA_FORMER names the directory build/ of the last
- * release, PGREPLICA_1_0_0 to PGREPLICA_1_5_0 those of the earlier ones.
+ * release, PGREPLICA_1_0_0 to PGREPLICA_1_6_0 those of the earlier ones.
  */
 @Tag("cluster")
 @Tag("long")
 public class FormerReleaseTest {
     @ParameterizedTest
-    @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_5_0", "PGREPLICA_1_4_0", "PGREPLICA_1_3_0",
-            "PGREPLICA_1_2_0", "PGREPLICA_1_1_0", "PGREPLICA_1_0_0"})
+    @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_6_0", "PGREPLICA_1_5_0", "PGREPLICA_1_4_0",
+            "PGREPLICA_1_3_0", "PGREPLICA_1_2_0", "PGREPLICA_1_1_0", "PGREPLICA_1_0_0"})
     @Guards({P3, P11})
     void aClusterIsUpgradedNodeByNodeAndFailsOverMeanwhile(String variable) throws IOException {
         var former = buildNamedBy(variable);
@@ -87,8 +87,8 @@ public class FormerReleaseTest {
 
     /** The Raft log has a newer format while a standby is away, and the standby comes back with the former release. */
     @ParameterizedTest
-    @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_5_0", "PGREPLICA_1_4_0", "PGREPLICA_1_3_0",
-            "PGREPLICA_1_2_0"})
+    @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_6_0", "PGREPLICA_1_5_0", "PGREPLICA_1_4_0",
+            "PGREPLICA_1_3_0", "PGREPLICA_1_2_0"})
     @Guards({P3, P11})
     void aClusterGoesBackToTheFormerReleaseNodeByNode(String variable) throws IOException {
         var former = buildNamedBy(variable);
