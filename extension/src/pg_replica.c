@@ -26,7 +26,7 @@
 #include "peers/addresses.h"
 #include "peers/auth.h"
 #include "peers/encryption.h"
-#include "peers/other_cluster.h"
+#include "remote/other_cluster.h"
 #include "receiver/failover_slots.h"
 #include "receiver/first_segment.h"
 #include "receiver/gate.h"

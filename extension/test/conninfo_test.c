@@ -2,10 +2,10 @@
  * conninfo_test.c
  *		What was set for clients does not reach the nodes' own connections.
  *
- * A plain program: it has peers/conninfo.c inside, and needs no server.  See
+ * A plain program: it has remote/conninfo.c inside, and needs no server.  See
  * run.sh beside it.
  */
-#include "../src/peers/conninfo.c"
+#include "../src/remote/conninfo.c"
 
 #include "check.h"
 

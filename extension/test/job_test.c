@@ -14,7 +14,7 @@
 #include "storage/spin.h"
 
 #include "check.h"
-#include "peers/conninfo.h"
+#include "remote/conninfo.h"
 #include "rejoin/former_primary.h"
 #include "rejoin/job.h"
 #include "rejoin/work.h"

@@ -12,7 +12,7 @@
 #include "base/files.h"
 #include "check.h"
 #include "peers/auth.h"
-#include "peers/password.h"
+#include "remote/password.h"
 #include "settings/settings.h"
 #include "utils/resowner.h"
 

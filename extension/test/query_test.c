@@ -3,7 +3,7 @@
  *		What another server says is understood in whatever language it speaks,
  *		and what it mentions besides is no answer.
  *
- * A plain program: it links peers/query.c, loads the real libpq, and plays the
+ * A plain program: it links remote/query.c, loads the real libpq, and plays the
  * server on a socket of its own.  See run.sh beside it.
  */
 #include "postgres.h"
@@ -18,9 +18,9 @@
 
 #include "base/clock.h"
 #include "check.h"
-#include "peers/conninfo.h"
-#include "peers/password.h"
-#include "peers/query.h"
+#include "remote/conninfo.h"
+#include "remote/password.h"
+#include "remote/query.h"
 #include "settings/settings.h"
 
 #define CANCEL_OR_ENCRYPTION 80877102

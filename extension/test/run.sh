@@ -75,11 +75,11 @@ build tool_test tool_test.c ../fuzz/host.c ../src/base/{program,files}.c \
     '-DSTALL_LIMIT_MS=({ extern int stall_limit_ms; stall_limit_ms; })'
 # If this test waited in vain, it would never end.
 timeout 60 "$work/tool_test" "$work"
-build query_test query_test.c ../src/peers/query.c
+build query_test query_test.c ../src/remote/query.c
 "$work/query_test"
 build conninfo_test conninfo_test.c ../fuzz/host.c
 "$work/conninfo_test"
-build service_file_test service_file_test.c ../src/peers/service_file.c
+build service_file_test service_file_test.c ../src/remote/service_file.c
 "$work/service_file_test" "$work"
 build modes_test modes_test.c ../src/base/files.c
 "$work/modes_test" "$work"
@@ -108,7 +108,7 @@ build options_test options_test.c ../src/base/command_line.c ../src/base/files.c
 build install_test install_test.c ../src/install/{node_list,secret,restart_command,installed_files}.c \
     ../src/settings/nodes.c ../src/base/text.c
 "$work/install_test"
-build password_test password_test.c ../src/peers/password.c ../src/peers/auth.c ../src/base/files.c ../src/base/text.c
+build password_test password_test.c ../src/remote/password.c ../src/peers/auth.c ../src/base/files.c ../src/base/text.c
 "$work/password_test" "$work"
 build differences_test differences_test.c ../src/state/facts.c
 "$work/differences_test"

@@ -2,14 +2,14 @@
  * service_file_test.c
  *		A program gets all parameters of its connection, and no password among its arguments (P12).
  *
- * A plain program: it links peers/service_file.c and loads the real libpq.  See run.sh beside it.
+ * A plain program: it links remote/service_file.c and loads the real libpq.  See run.sh beside it.
  */
 #include "postgres.h"
 
 #include <dlfcn.h>
 
 #include "check.h"
-#include "peers/service_file.h"
+#include "remote/service_file.h"
 
 #define CHECK(condition) CHECK_OR_SAY(condition, " (%s)", words[1])
 

@@ -32,7 +32,7 @@
 #include "base/guard.h"
 #include "base/process.h"
 #include "peers/addresses.h"
-#include "peers/other_cluster.h"
+#include "remote/other_cluster.h"
 #include "restart/restart.h"
 #include "settings/settings.h"
 #include "state/machine_crash.h"

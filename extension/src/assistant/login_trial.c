@@ -7,8 +7,8 @@
 #include "assistant/assistant.h"
 #include "base/process.h"
 #include "base/text.h"
-#include "peers/conninfo.h"
-#include "peers/query.h"
+#include "remote/conninfo.h"
+#include "remote/query.h"
 #include "state/node_table.h"
 
 /* A standby that streams admits this name, also with pg_replica.allow_other_replication off. */

@@ -25,7 +25,7 @@
 #include "base/text.h"
 #include "fence/fence.h"
 #include "peers/auth.h"
-#include "peers/password.h"
+#include "remote/password.h"
 
 extern PGDLLEXPORT void pgr_role_password_main(Datum argument);
 

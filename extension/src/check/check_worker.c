@@ -10,7 +10,7 @@
 #include "base/own_session.h"
 #include "check/check.h"
 #include "check/differences.h"
-#include "peers/other_cluster.h"
+#include "remote/other_cluster.h"
 #include "settings/settings.h"
 #include "shared_settings/shared_settings.h"
 #include "state/published_tables.h"

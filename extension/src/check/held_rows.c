@@ -17,8 +17,8 @@
 
 #include "assistant/assistant.h"
 #include "check/subjects.h"
-#include "peers/check_connections.h"
-#include "peers/query.h"
+#include "remote/check_connections.h"
+#include "remote/query.h"
 #include "receiver/failover_slots.h"
 #include "settings/settings.h"
 #include "state/node_table.h"

@@ -11,7 +11,7 @@
 
 #include "base/own_session.h"
 #include "check/logical_slots.h"
-#include "peers/check_connections.h"
+#include "remote/check_connections.h"
 #include "receiver/gate.h"
 #include "state/node_table.h"
 

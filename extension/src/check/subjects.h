@@ -6,7 +6,7 @@
 #define PGR_SUBJECTS_H
 
 #include "check/check_report.h"
-#include "peers/query.h"
+#include "remote/query.h"
 
 /* check/check_load.c: what the server's data and its clients ask of the cluster. */
 extern void pgr_report_load(PgrReport *to);

@@ -11,7 +11,7 @@
 #include "lib/stringinfo.h"
 
 #include "base/refuse.h"
-#include "peers/password.h"
+#include "remote/password.h"
 #include "settings/auto_conf.h"
 #include "settings/settings.h"
 

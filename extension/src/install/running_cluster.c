@@ -17,8 +17,8 @@
 #include "base/own_session.h"
 #include "install/installation.h"
 #include "peers/addresses.h"
-#include "peers/conninfo.h"
-#include "peers/query.h"
+#include "remote/conninfo.h"
+#include "remote/query.h"
 #include "shared_settings/own_files.h"
 #include "state/facts.h"
 

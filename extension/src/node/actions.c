@@ -21,7 +21,7 @@
 #include "node/sync_setting.h"
 #include "node/worker.h"
 #include "peers/connections.h"
-#include "peers/other_cluster.h"
+#include "remote/other_cluster.h"
 #include "receiver/failover_slots.h"
 #include "receiver/gate.h"
 #include "receiver/recovery_target.h"

@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "node/observe.h"
 #include "node/sync_setting.h"
-#include "peers/other_cluster.h"
+#include "remote/other_cluster.h"
 #include "rejoin/order.h"
 #include "restart/restart.h"
 #include "state/mailbox.h"

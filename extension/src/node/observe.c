@@ -35,7 +35,7 @@
 #include "fence/fence.h"
 #include "node/observe.h"
 #include "node/shutdown.h"
-#include "peers/other_cluster.h"
+#include "remote/other_cluster.h"
 #include "receiver/gate.h"
 #include "receiver/recovery_target.h"
 #include "receiver/replay.h"

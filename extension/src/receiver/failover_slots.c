@@ -30,8 +30,8 @@
 
 #include "assistant/assistant.h"
 #include "base/process.h"
-#include "peers/conninfo.h"
-#include "peers/other_cluster.h"
+#include "remote/conninfo.h"
+#include "remote/other_cluster.h"
 #include "receiver/failover_slots.h"
 #include "receiver/gate.h"
 #include "settings/settings.h"

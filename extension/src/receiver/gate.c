@@ -12,7 +12,7 @@
 
 #include "base/clock.h"
 #include "base/process.h"
-#include "peers/conninfo.h"
+#include "remote/conninfo.h"
 #include "receiver/gate.h"
 #include "receiver/replay.h"
 #include "state/findings.h"

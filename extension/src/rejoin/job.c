@@ -11,7 +11,7 @@
 
 #include "base/clock.h"
 #include "base/files.h"
-#include "peers/conninfo.h"
+#include "remote/conninfo.h"
 #include "rejoin/former_primary.h"
 #include "rejoin/job.h"
 #include "rejoin/work.h"

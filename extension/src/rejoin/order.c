@@ -13,7 +13,7 @@
 
 #include "base/process.h"
 #include "base/text.h"
-#include "peers/other_cluster.h"
+#include "remote/other_cluster.h"
 #include "rejoin/order.h"
 #include "rejoin/work.h"
 #include "settings/settings.h"

@@ -9,7 +9,7 @@
 #include "port/atomics.h"
 #include "storage/spin.h"
 
-#include "peers/query.h"
+#include "remote/query.h"
 #include "runtime/shared_numbers.h"
 #include "settings/settings.h"
 #include "state/identity.h"

@@ -6,7 +6,7 @@
 #ifndef PGR_OWN_FILES_H
 #define PGR_OWN_FILES_H
 
-#include "peers/query.h"
+#include "remote/query.h"
 
 /* Each is followed by the name of a setting, and has the same length. */
 #define PGR_FILES_AUTO "auto " /* its last line is in postgresql.auto.conf */

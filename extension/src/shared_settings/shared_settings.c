@@ -37,7 +37,7 @@
 #include "base/refuse.h"
 #include "base/text.h"
 #include "node/worker.h"
-#include "peers/check_connections.h"
+#include "remote/check_connections.h"
 #include "restart/trial.h"
 #include "settings/auto_conf.h"
 #include "settings/hba_file.h"

@@ -24,7 +24,7 @@
 #include "base/own_session.h"
 #include "fence/fence.h"
 #include "install/installation.h"
-#include "peers/check_connections.h"
+#include "remote/check_connections.h"
 #include "restart/next_start.h"
 #include "settings/raised.h"
 #include "shared_settings/own_files.h"

@@ -1,5 +1,5 @@
 /*
- * peers/other_cluster.h
+ * remote/other_cluster.h
  *		The cluster that pg_replica.other_cluster names, and that this one may
  *		follow: where its primary is, and what that has.
  */

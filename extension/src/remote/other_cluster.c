@@ -1,5 +1,5 @@
 /*
- * peers/other_cluster.c
+ * remote/other_cluster.c
  *		Looks for the primary of the other cluster, and what it has.
  *
  * Its servers may be silent, or far away.  So a child of the assistant asks
@@ -13,10 +13,10 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "peers/conninfo.h"
-#include "peers/other_cluster.h"
-#include "peers/other_servers.h"
-#include "peers/query.h"
+#include "remote/conninfo.h"
+#include "remote/other_cluster.h"
+#include "remote/other_servers.h"
+#include "remote/query.h"
 #include "state/node_table.h"
 #include "state/shared_memory.h"
 #include "state/wake.h"

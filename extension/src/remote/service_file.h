@@ -1,5 +1,5 @@
 /*
- * peers/service_file.h
+ * remote/service_file.h
  *		Keeps passwords out of the arguments of pg_basebackup and pg_rewind.
  */
 #ifndef PGR_SERVICE_FILE_H

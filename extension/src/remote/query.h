@@ -1,5 +1,5 @@
 /*
- * peers/query.h
+ * remote/query.h
  *		Questions to another node's Postgres.
  *
  * Answers are rows, and refusals are known by their SQLSTATE. So nothing depends on the server's

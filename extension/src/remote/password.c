@@ -1,5 +1,5 @@
 /*
- * peers/password.c
+ * remote/password.c
  *		The nodes' password, which changes with the cluster's secret.
  *
  * PostgreSQL has one password for a role, and a secret is exchanged node by
@@ -12,7 +12,7 @@
 #include "base/files.h"
 #include "base/text.h"
 #include "peers/auth.h"
-#include "peers/password.h"
+#include "remote/password.h"
 #include "settings/settings.h"
 
 /* An operator's own does not begin so. */

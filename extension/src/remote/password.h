@@ -1,5 +1,5 @@
 /*
- * peers/password.h
+ * remote/password.h
  *		The password with which nodes log in to each other, where found() made
  *		it from the cluster's secret.
  */

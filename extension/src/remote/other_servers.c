@@ -1,5 +1,5 @@
 /*
- * peers/other_servers.c
+ * remote/other_servers.c
  *		Logins to the servers that pg_replica.other_cluster names, one by one.
  *
  * Given a list, libpq stops at the first server that refuses the login or hangs, and so never finds a primary behind
@@ -10,8 +10,8 @@
 #include <dlfcn.h>
 
 #include "base/text.h"
-#include "peers/conninfo.h"
-#include "peers/other_servers.h"
+#include "remote/conninfo.h"
+#include "remote/other_servers.h"
 
 /* A standby admits replication connections of this name only while it streams (fence/admission.c). */
 #define ADMITTED_WHILE_STREAMING "pg_replica_clone"

@@ -1,5 +1,5 @@
 /*
- * peers/query.c
+ * remote/query.c
  *		Questions to another node's Postgres, over libpq.
  *
  * The server's own libpqwalreceiver brings libpq into the process, so nothing
@@ -13,10 +13,10 @@
 #include <sys/socket.h>
 
 #include "base/text.h"
-#include "peers/query.h"
+#include "remote/query.h"
 #include "base/clock.h"
-#include "peers/conninfo.h"
-#include "peers/password.h"
+#include "remote/conninfo.h"
+#include "remote/password.h"
 #include "settings/settings.h"
 
 #define STEP_MS 200

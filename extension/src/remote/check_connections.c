@@ -1,5 +1,5 @@
 /*
- * peers/check_connections.c
+ * remote/check_connections.c
  *		Connections from a session to the server of a node, made as a standby would make them.
  */
 #include "postgres.h"
@@ -8,8 +8,8 @@
 #include "miscadmin.h"
 
 #include "base/clock.h"
-#include "peers/check_connections.h"
-#include "peers/conninfo.h"
+#include "remote/check_connections.h"
+#include "remote/conninfo.h"
 #include "settings/settings.h"
 
 #define APPLICATION "pg_replica check"

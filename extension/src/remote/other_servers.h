@@ -1,11 +1,11 @@
 /*
- * peers/other_servers.h
+ * remote/other_servers.h
  *		Logins to the servers that pg_replica.other_cluster names, one by one.
  */
 #ifndef PGR_OTHER_SERVERS_H
 #define PGR_OTHER_SERVERS_H
 
-#include "peers/query.h"
+#include "remote/query.h"
 #include "settings/settings.h"
 
 /* The application_name of these sessions. */

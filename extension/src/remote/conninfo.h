@@ -1,5 +1,5 @@
 /*
- * peers/conninfo.h
+ * remote/conninfo.h
  *		Connection strings to the other nodes' Postgres.
  */
 #ifndef PGR_CONNINFO_H

@@ -1,5 +1,5 @@
 /*
- * peers/conninfo.c
+ * remote/conninfo.c
  *		Connection strings to the other nodes' Postgres.
  */
 #include "postgres.h"
@@ -7,7 +7,7 @@
 
 #include "base/text.h"
 #include "peers/addresses.h"
-#include "peers/conninfo.h"
+#include "remote/conninfo.h"
 
 /*
  * These options override the settings of role, database and server, which are meant for clients.  The

@@ -1,11 +1,11 @@
 /*
- * peers/check_connections.h
+ * remote/check_connections.h
  *		Connections from a session to the server of a node.
  */
 #ifndef PGR_CHECK_CONNECTIONS_H
 #define PGR_CHECK_CONNECTIONS_H
 
-#include "peers/query.h"
+#include "remote/query.h"
 
 #define PGR_CHECK_LIMIT_MS 20000
 

@@ -1,5 +1,5 @@
 /*
- * peers/service_file.c
+ * remote/service_file.c
  *		Keeps passwords out of the arguments of pg_basebackup and pg_rewind, which ps shows to everybody.
  *
  * libpq has no environment variable for sslpassword.  So all parameters that it calls passwords go into a connection
@@ -15,8 +15,8 @@
 #include "lib/stringinfo.h"
 
 #include "base/text.h"
-#include "peers/query.h"
-#include "peers/service_file.h"
+#include "remote/query.h"
+#include "remote/service_file.h"
 
 #define SERVICE "pg_replica"
 
