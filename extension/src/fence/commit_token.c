@@ -30,7 +30,10 @@
 #define PARAMETER "pg_replica.commit_token"
 #define NOTHING_WRITTEN "none"
 
+#define WHITE_SPACE " \t\n\v\f\r"
+
 bool pgr_token_is_reported PGR_HOT_DATA = false;
+bool pgr_token_cursor_is_held PGR_HOT_DATA = false;
 
 static uint64
 token_hash(const char *text, uint64 seed)
@@ -105,20 +108,27 @@ pgr_token_make(char *text)
 	return true;
 }
 
-bool
+PgrTokenKind
 pgr_token_read(const char *text, uint64 cluster, PgrToken *token)
 {
+	const char *begin = text + strspn(text, WHITE_SPACE);
+	const char *end = begin + strspn(begin, "0123456789abcdef.");
 	char genuine[PGR_TOKEN_SIZE];
+	unsigned long long checksum;
+	int length = 0;
 
-	if (sscanf(text, "%16llx.%16llx.%8x.%16llx", &token->xid, &token->end, &token->timeline, &token->mark) != 4)
-		return false;
+	if (sscanf(begin, "%16llx.%16llx.%8x.%16llx.%16llx%n", &token->xid, &token->end, &token->timeline, &token->mark,
+			   &checksum, &length) != 5 ||
+		begin + length != end || end[strspn(end, WHITE_SPACE)] != '\0')
+		return PGR_TOKEN_MALFORMED;
 	print_token(genuine, token, cluster);
-	return strcmp(text, genuine) == 0;
+	return strncmp(begin, genuine, length) == 0 && genuine[length] == '\0' ? PGR_TOKEN_GENUINE : PGR_TOKEN_FOREIGN;
 }
 
 /*
  * An empty value says nothing, and each transaction ends with one.  So a client behind a pooler never takes what one
- * session has said for a statement about a transaction in another session.
+ * session has said for a statement about a transaction in another session.  A standby says nothing at all:
+ * Pgpool-II begins each transaction there too, and passes on what the standby reports.
  */
 void
 pgr_token_report(char status)
@@ -126,12 +136,13 @@ pgr_token_report(char status)
 	static TransactionId reported_xid = InvalidTransactionId;
 	char message[sizeof(PARAMETER) + PGR_TOKEN_SIZE] = PARAMETER;
 	char *value = message + sizeof(PARAMETER);
-	bool reports = pgr_report_commit_token && status == 'T';
+	bool reports = pgr_report_commit_token && status == 'T' && !RecoveryInProgress();
+	bool commit_may_write = pgr_fence_function_has_written || (pgr_token_cursor_is_held && !XactReadOnly);
 	TransactionId xid = InvalidTransactionId;
 
-	/* A NOTIFY would get its transaction ID only in the commit, which is too late. */
+	/* A NOTIFY or a cursor WITH HOLD would get its transaction ID only in the commit, which is too late. */
 	if (reports)
-		xid = pgr_fence_function_has_written ? GetTopTransactionId() : GetTopTransactionIdIfAny();
+		xid = commit_may_write ? GetTopTransactionId() : GetTopTransactionIdIfAny();
 	if (reports == pgr_token_is_reported && xid == reported_xid)
 		return;
 	if (TransactionIdIsValid(xid))

@@ -32,8 +32,18 @@ extern bool pgr_token_mark(const TimeLineHistoryEntry *timeline, unsigned long l
 /* Writes a token of the running transaction to "text".  False: the node worker has published no cluster. */
 extern bool pgr_token_make(char *text);
 
-/* False: the text is no token of that cluster. */
-extern bool pgr_token_read(const char *text, uint64 cluster, PgrToken *token);
+typedef enum PgrTokenKind
+{
+	PGR_TOKEN_GENUINE,
+	PGR_TOKEN_FOREIGN, /* the checksum is wrong: the token is damaged, or of another cluster */
+	PGR_TOKEN_MALFORMED
+} PgrTokenKind;
+
+/* White space around the token is ignored. */
+extern PgrTokenKind pgr_token_read(const char *text, uint64 cluster, PgrToken *token);
+
+/* This transaction has declared a cursor WITH HOLD.  The commit runs its query, which may write. */
+extern bool pgr_token_cursor_is_held;
 
 /* The client has been told something about the running transaction, which must be taken back at its end. */
 extern bool pgr_token_is_reported;

@@ -24,6 +24,7 @@
 #include "miscadmin.h"
 
 #include "base/hot.h"
+#include "fence/commit_token.h"
 #include "fence/drain.h"
 #include "fence/fence.h"
 #include "fence/opening.h"
@@ -104,11 +105,13 @@ transaction_event(XactEvent event, void *arg)
 			if (event == XACT_EVENT_PREPARE)
 				pgr_drain_prepared();
 			pgr_fence_function_has_written = false;
+			pgr_token_cursor_is_held = false;
 			pgr_commit_forget();
 			break;
 
 		case XACT_EVENT_ABORT:
 			pgr_fence_function_has_written = false;
+			pgr_token_cursor_is_held = false;
 			pgr_commit_forget();
 			break;
 

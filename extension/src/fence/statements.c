@@ -25,6 +25,7 @@
 #include "utils/guc.h"
 
 #include "base/hot.h"
+#include "fence/commit_token.h"
 #include "fence/drain.h"
 #include "fence/fence.h"
 #include "fence/opening.h"
@@ -253,6 +254,8 @@ process_utility(PlannedStmt *planned, const char *query, bool read_only_tree, Pr
 	}
 	if (IsA(planned->utilityStmt, CopyStmt) && !pgr_reads_are_allowed())
 		pgr_reads_require_copy((CopyStmt *) planned->utilityStmt);
+	if (IsA(planned->utilityStmt, DeclareCursorStmt))
+		pgr_token_cursor_is_held |= (((DeclareCursorStmt *) planned->utilityStmt)->options & CURSOR_OPT_HOLD) != 0;
 	if (IsA(planned->utilityStmt, GrantStmt))
 		planned = pgr_former_signature_replace(planned);
 

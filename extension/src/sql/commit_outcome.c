@@ -207,6 +207,7 @@ Datum
 pgr_sql_was_committed(PG_FUNCTION_ARGS)
 {
 	PgrToken token;
+	PgrTokenKind kind;
 	uint64 cluster;
 	bool committed;
 
@@ -223,9 +224,15 @@ pgr_sql_was_committed(PG_FUNCTION_ARGS)
 	require_primary_for_outcome();
 	if ((cluster = pgr_token_cluster()) == 0)
 		outcome_comes_later("The node worker has not published the ID of the cluster.");
-	if (PG_ARGISNULL(0) || !pgr_token_read(text_to_cstring(PG_GETARG_TEXT_PP(0)), cluster, &token))
+	kind = pgr_token_read(PG_ARGISNULL(0) ? "" : text_to_cstring(PG_GETARG_TEXT_PP(0)), cluster, &token);
+	if (kind == PGR_TOKEN_MALFORMED)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE), errmsg("argument is not in the form of a commit token"),
+				 errdetail("A token is five hexadecimal numbers in lower case, with dots between them."),
+				 errhint("Copy the whole token, without quotes or brackets.")));
+	if (kind == PGR_TOKEN_FOREIGN)
 		outcome_is_unknown(
-			"This is not a token that pg_replica.commit_token() has returned in this cluster. A cluster "
+			"The token is cut short or mistyped, or it is of another cluster. A cluster "
 			"is another one after adopt(), force_new_cluster() or a major upgrade, and so is a second site.");
 	committed = token_is_in_history(&token) && outcome_is_commit(FullTransactionIdFromU64(token.xid));
 	secure_outcome();

@@ -192,13 +192,14 @@ class CommitOutcomeTest {
                 assertThat(after(session, "rollback")).as("for the next client of a pooler").isEmpty();
                 assertAnswers(primary, Map.of(first, "t", notified, "t", chained, "t", undone, "f"));
 
-                assertThat(after(session, "begin")).isEqualTo("none");
+                var held = "declare held cursor with hold for select 1; close held";
+                assertThat(after(session, "begin; " + held)).as("the commit runs its query").matches(TOKEN);
+                assertThat(after(session, "commit; begin read only; " + held)).isEqualTo("none");
+                assertThat(after(session, "commit; begin; declare plain cursor for select 1")).isEqualTo("none");
                 assertThat(after(session, "reset all; " + write)).as("turned off on the way").isEmpty();
 
                 standby.query(REPORT, LIMIT);
-                assertThat(after(standby, "begin; savepoint s")).isEqualTo("none");
-                assertThat(answer(standby, "notify news")).isEqualTo("25006");
-                assertThat(after(standby, "rollback to s")).isEqualTo("none");
+                assertThat(after(standby, "begin")).as("Pgpool-II would pass it on as the primary's").isEmpty();
             }
         });
     }

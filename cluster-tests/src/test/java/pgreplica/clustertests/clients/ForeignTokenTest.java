@@ -32,7 +32,7 @@ class ForeignTokenTest {
             try (var writer = open(cluster.awaitPrimary()); var asker = open(cluster.awaitPrimary())) {
                 var token = Tokens.begin(writer);
                 var damaged = new ArrayList<>(
-                        List.of("none", "0/3000148@2", "ä", token + "0", token + "\n", " " + token,
+                        List.of("none", "0/3000148@2", "ä", token + "0", token + " " + token,
                                 "f".repeat(100_000), "-1.-1.-1.-1.-1", "ffffffffffffffff.".repeat(5)));
                 for (int i = 0; i < token.length(); i++) {
                     damaged.add(token.substring(0, i));
@@ -42,6 +42,24 @@ class ForeignTokenTest {
                 assertThat(answer(asker, "select pg_replica.was_committed(null)")).isEqualTo(CANNOT_BE_KNOWN);
                 writer.query("commit", LIMIT);
                 assertThat(answer(asker, question(token))).isEqualTo("t");
+            }
+        });
+    }
+
+    @Test
+    @Guards(P17)
+    void aPastedTokenGetsItsAnswerOrIsToldItsForm() throws Exception {
+        SharedCluster.use(cluster -> {
+            var token = committedOn(cluster.awaitPrimary());
+            try (var asker = open(cluster.awaitPrimary())) {
+                for (var form : List.of(" %s", "%s ", "%s\n", "\t%s\r\n"))
+                    assertThat(answer(asker, question(form.formatted(token)))).as(form).isEqualTo("t");
+                for (var form : List.of("%s)", "%s):", "\"%s\"", "%s.", "\uFEFF%s", "%S", "%.9s", "")) {
+                    assertThatThrownBy(() -> asker.query(question(form.formatted(token)), LIMIT)).as(form)
+                            .hasMessageContaining("not in the form of a commit token");
+                }
+                assertThatThrownBy(() -> asker.query(question("1" + token), LIMIT))
+                        .hasMessageContaining("another cluster");
             }
         });
     }
