@@ -8,6 +8,7 @@ import { INSUFFICIENT_PRIVILEGE } from './probe.js';
  * @typedef {object} Session
  * @property {string} token The commit token that the server has reported last.
  * @property {boolean} lostInCommit
+ * @property {unknown} [doubt] The error of that COMMIT, unless its outcome is known.
  * @property {string | null} [statusAtLoss] The transaction status, if the connection was lost between two statements.
  */
 
@@ -50,16 +51,27 @@ const failure = (code, outcome, cause) =>
         cause,
     });
 
-/** @type {(token: string, reason: string, cause: unknown) => Error} */
-const unknown = (token, reason, cause) =>
-    failure(
-        '08007',
-        `it is not known whether the transaction was committed${token && ` (commit token ${token})`}: ${reason}`,
-        cause,
-    );
+/**
+ * The error is also logged, because a query builder may drop it. In the log the token stands between blanks, so that it
+ * can be copied. Programs look for the brackets in the error.
+ * @type {(token: string, reason: string, cause: unknown) => Error}
+ */
+function unknown(token, reason, cause) {
+    const doubt = 'it is not known whether the transaction';
+    const named = token && ` with the commit token ${token}`;
+    process.emitWarning(`the connection was lost, and ${doubt}${named} was committed: ${reason}`);
+    return failure('08007', `${doubt} was committed${token && ` (commit token ${token})`}: ${reason}`, cause);
+}
 
 /** @type {(command: string) => pg.QueryResult} */
 const resultOf = (command) => ({ command, rowCount: null, oid: 0, rows: [], fields: [] });
+
+/**
+ * Query builders roll back after a failed COMMIT. An error of its own would hide a known outcome, and a success would
+ * claim one that is not known.
+ * @type {(session: Session) => Promise<pg.QueryResult>}
+ */
+const rollBack = ({ doubt }) => (doubt ? Promise.reject(doubt) : Promise.resolve(resultOf('ROLLBACK')));
 
 /** Finds out how a COMMIT ended during which the connection was lost. Each pool has one. */
 export class Resolver {
@@ -107,9 +119,8 @@ export class Resolver {
         Object(client).query = (/** @type {any} */ config, /** @type {any} */ values, /** @type {any} */ callback) => {
             const text = typeof config === 'string' ? config : config?.submit ? '' : (config?.text ?? '');
             if (!(session.lostInCommit ? ROLLBACK : COMMIT).test(text)) return query(config, values, callback);
-            // Query builders roll back after a failed COMMIT. An error there would hide the outcome.
             const result = session.lostInCommit
-                ? Promise.resolve(resultOf('ROLLBACK'))
+                ? rollBack(session)
                 : this.#commit(client, query, session, { ...Object(config === text ? {} : config), text });
             const done = [callback, values, config.callback].find((each) => typeof each === 'function');
             if (!done) return result;
@@ -157,10 +168,27 @@ export class Resolver {
         session.lostInCommit = true;
         // After query_timeout the connection is still open.
         client.connection.stream.destroy();
+        session.doubt = error;
+        const committed = await this.#outcome(session, token, error).catch((doubt) => {
+            session.doubt = doubt;
+            throw doubt;
+        });
+        session.doubt = undefined;
+        if (committed) return resultOf('COMMIT');
+        throw failure('40001', 'the transaction was not committed', error);
+    }
+
+    /**
+     * Whether the transaction was committed. Rejects if that is not certain.
+     * @param {Session} session
+     * @param {string | undefined} token Undefined if COMMIT was never sent.
+     * @param {unknown} error The driver's.
+     * @returns {Promise<boolean>}
+     */
+    async #outcome(session, token, error) {
         if (token === undefined && !(await this.#endedWithoutCommit(session))) throw error;
         if (token === '') throw unknown(token, 'the server has given no commit token', error);
-        if (token && token !== NOTHING_WRITTEN && (await this.#wasCommitted(token))) return resultOf('COMMIT');
-        throw failure('40001', 'the transaction was not committed', error);
+        return token !== undefined && token !== NOTHING_WRITTEN && this.#wasCommitted(token);
     }
 
     /**

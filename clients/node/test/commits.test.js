@@ -88,6 +88,7 @@ test('a COMMIT that never arrives fails with 40001, also in a callback', async (
     relay.loses = 'request';
     assert.equal(Object(await new Promise((resolve) => client.query('COMMIT', resolve))).code, '40001');
     assert.equal(await rows(), 0);
+    await client.query('ROLLBACK');
 });
 
 test('a COMMIT on a connection that is lost already fails with 40001', async (t) => {
@@ -213,9 +214,12 @@ test('without a token the outcome is unknown', async (t) => {
 test('without a primary the outcome is unknown, and the error has the token', async (t) => {
     const { client, relay } = await transaction(t, { resolveTimeoutMillis: 300 });
     Object.assign(relay, { loses: 'answer', refuses: true });
+    const warnings = t.mock.method(process, 'emitWarning', () => {});
     const { code, message } = await client.query('COMMIT').catch((error) => error);
     assert.equal(code, '08007');
+    await assert.rejects(client.query('ROLLBACK'), { code, message });
     const token = /commit token ([^)]+)/.exec(message)?.[1];
+    assert(`${warnings.mock.calls[0].arguments[0]}`.includes(` ${token} `));
     assert((await direct.query('SELECT pg_replica.was_committed($1)', [token])).rows[0].was_committed);
 });
 

@@ -66,11 +66,15 @@ final class CommitQuestion {
         }
     }
 
-    /** The failure is also logged, because a framework may report the rollback that fails after it instead. */
+    /**
+     * The failure is also logged, because a framework may report the rollback that fails after it instead. In the log
+     * the token stands between blanks, so that it can be copied. Programs look for the brackets in the error.
+     */
     static SQLException unknown(String token, String reason, Exception cause) {
-        var message = "the connection was lost, and it is not known whether the transaction was committed"
-                + (token.isEmpty() ? "" : " (commit token " + token + ")") + ": " + reason;
-        FollowPrimary.LOG.warning(message);
-        return new SQLException(message, "08007", cause);
+        var message = "the connection was lost, and it is not known whether the transaction%s was committed%s: %s";
+        var named = token.isEmpty() ? "" : " with the commit token " + token;
+        var bracketed = token.isEmpty() ? "" : " (commit token " + token + ")";
+        FollowPrimary.LOG.warning(String.format(message, named, "", reason));
+        return new SQLException(String.format(message, "", bracketed, reason), "08007", cause);
     }
 }

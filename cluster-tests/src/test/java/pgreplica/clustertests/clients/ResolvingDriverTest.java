@@ -119,6 +119,15 @@ class ResolvingDriverTest {
         assertThat(connection.isClosed()).isTrue();
         connection.close();
         assertThatThrownBy(connection::rollback).hasMessageContaining("closed");
+
+        // FollowPrimary closes the idle sockets to a former primary, too.
+        begin("resolving", "");
+        pay("before the socket is closed");
+        connection.commit();
+        socket.close();
+        connection.rollback();
+        connection.setAutoCommit(true);
+        connection.clearWarnings();
     }
 
     @Test
@@ -158,6 +167,10 @@ class ResolvingDriverTest {
         socket.close();
         commitFails("40001");
         assertThat(rows("request")).isZero();
+        connection.rollback();
+        connection.setAutoCommit(true);
+        var again = catchThrowableOfType(SQLException.class, connection::clearWarnings);
+        assertThat(again.getSQLState() + " " + again.getNextException().getSQLState()).isEqualTo("40001 08003");
     }
 
     @Test
@@ -179,7 +192,7 @@ class ResolvingDriverTest {
             query(connection, "select 1");
             if (failed) assertThatThrownBy(() -> query(connection, "select 1 / 0")).hasMessageContaining("by zero");
             LossySockets.refuse = true;
-            socket.close();
+            socket.losesAnswer = true;
             commitFails("40001");
         }
     }
@@ -191,15 +204,20 @@ class ResolvingDriverTest {
         }
     }
 
-    /** The manual warns of this. */
     @Test
     @Guards(P17)
-    void aLostStatementThatWritesAndCommitsIsNotNoticed() throws Exception {
+    void aLostStatementThatWritesAndCommitsGivesNo40001() throws Exception {
         begin("resolving", "");
         query(connection, "select 1");
         loseTheAnswerTo("insert into paid values ('both'); commit");
-        commitFails("40001");
-        Await.condition("the statement has committed", LIMIT, () -> rows("both") == 1, () -> "it has no row");
+        commitFails("08003");
+
+        begin("resolving", "");
+        assertThatThrownBy(() -> query(connection, "select 1 / 0")).hasMessageContaining("by zero");
+        loseTheAnswerTo("rollback; insert into paid values ('after an error'); commit");
+        assertThat(catchThrowableOfType(SQLException.class, () -> connection.setAutoCommit(true)).getSQLState())
+                .isEqualTo("08003");
+        Await.condition("both have committed", LIMIT, () -> rows("both") + rows("after an error") == 2, () -> "");
     }
 
     @Test
@@ -244,20 +262,32 @@ class ResolvingDriverTest {
         }
     }
 
-    /** The manual warns of this, and names the remedy. */
     @Test
     @Guards(P17)
-    void aHeldCursorThatWritesNeedsACallOfCommitToken() throws Exception {
-        for (var id : new String[] {"held", "held with a token"}) {
+    void aHeldCursorThatWritesInTheCommitIsAWrite() throws Exception {
+        begin("resolving", "");
+        try (var statement = connection.createStatement()) {
+            statement.execute("declare held cursor with hold for select pay('held')");
+        }
+        socket.losesAnswer = true;
+        connection.commit();
+        assertThat(rows("held")).isOne();
+    }
+
+    /** One pool tells of its next user by clearWarnings(), and another does not. */
+    @Test
+    @Guards(P17)
+    void theNextUserOfALostConnectionGetsTheDriversErrors() throws Exception {
+        for (boolean cleared : new boolean[] {false, true}) {
             begin("resolving", "");
-            try (var statement = connection.createStatement()) {
-                statement.execute("declare held cursor with hold for select pay('" + id + "')");
-            }
-            if (!id.equals("held")) query(connection, "select pg_replica.commit_token()");
+            pay("next user " + cleared);
             socket.losesAnswer = true;
-            if (id.equals("held")) commitFails("40001");
-            else connection.commit();
-            assertThat(rows(id)).isOne();
+            connection.setAutoCommit(true);
+            if (cleared) connection.clearWarnings();
+            else assertThatThrownBy(connection.unwrap(PGConnection.class)::getCopyAPI).hasMessageContaining("closed");
+            assertThatThrownBy(() -> connection.setAutoCommit(false)).hasMessageContaining("closed");
+            assertThatThrownBy(connection::rollback).hasMessageContaining("closed");
+            assertThatThrownBy(connection::clearWarnings).hasMessageContaining("closed");
         }
     }
 
@@ -279,6 +309,7 @@ class ResolvingDriverTest {
         pay("no token");
         socket.losesAnswer = true;
         assertThat(commitFails("08007")).hasMessageContaining("no commit token");
+        assertThat(catchThrowableOfType(SQLException.class, connection::rollback).getSQLState()).isEqualTo("08007");
     }
 
     @Test
