@@ -24,7 +24,7 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
 
-/** What docs/proxies.md says of reads and bulk loads through HAProxy. ./dev clients runs this. */
+/** What docs/proxies.md says of writers, reads and bulk loads through HAProxy. ./dev clients runs this. */
 @Tag("cluster")
 @Tag("long")
 class HaproxyRecipesTest {
@@ -61,6 +61,42 @@ class HaproxyRecipesTest {
             cluster.awaitWhole().others(former).getLast().stop();
             awaitServedBy(url, List.of(primary), clients);
         }
+    }
+
+    /** The control has a string that asks for no writable node. */
+    @Test
+    @Guards(P11)
+    void noPrintedWriterGetsASessionOnTheFormerPrimary() throws IOException {
+        try (var cluster = startCluster(); var clients = new PrintedClients(cluster)) {
+            var first = cluster.nodes().getFirst();
+            var other = cluster.nodes().getLast();
+            if (!cluster.awaitWhole().awaitPrimary().equals(first)) Checks.switchOver(cluster.awaitPrimary(), first);
+            first.sql("app", "set role app; create table orders (client text)");
+            var url = through(cluster, clients.startHaproxyWithoutChecks());
+            var names = clients.startBehindHaproxy();
+            clients.python("control", url);
+            awaitOrders(first, names, clients);
+
+            Checks.switchOver(first, other);
+            cluster.awaitWhole();
+            first.sql("alter system set log_statement = 'mod'");
+            long mark = first.logMark();
+            first.sql("select pg_reload_conf()");
+            Await.condition("the control is refused again and again", LIMIT,
+                    () -> first.logSince(mark).split("'control'", -1).length > 20, clients::logs);
+            assertThat(first.logSince(mark).lines()).as("the writes that have reached the standby")
+                    .noneMatch(line -> names.stream().anyMatch(name -> line.contains("'" + name + "'")));
+
+            Checks.switchOver(other, first);
+            awaitOrders(cluster.awaitWhole().awaitPrimary(), names, clients);
+        }
+    }
+
+    private static void awaitOrders(Node primary, List<String> names, PrintedClients clients) {
+        primary.sql("app", "delete from orders");
+        Await.condition(names + " write", LIMIT,
+                () -> primary.sql("app", "select distinct client from orders").column(0).containsAll(names),
+                clients::logs);
     }
 
     @ParameterizedTest

@@ -85,9 +85,8 @@ public final class PrintedClients implements AutoCloseable {
     }
 
     private void startWithoutLibrary() throws IOException {
-        python("HAProxy", "postgresql://app@127.0.0.1:" + startHaproxy() + "/app");
-        pgbouncer("PgBouncer behind HAProxy", blocks("proxies.md", "PgBouncer").stream()
-                .map(block -> block.replace("5000", ports.getFirst().toString())).toList(), ports.get(1));
+        startHaproxy();
+        startBehindHaproxy();
         pgbouncerWithoutErrors();
         var libpq = withAddresses(blocks("libpq: psql, psycopg").getFirst());
         python("libpq", libpq);
@@ -96,12 +95,20 @@ public final class PrintedClients implements AutoCloseable {
             client(name, "env", urlFor(name), DRIVERS, "python3", RECIPES + "/with_" + name + ".py");
         client("rails", DRIVERS, "ruby", "-e", withLists(Files.readString(RECIPES.resolve("with_rails.rb"))));
         client("pgx", "env", urlFor("pgx"), System.getProperty("pgreplica.pgx"));
-        asyncpg(withAddresses(blocks("asyncpg").getFirst()));
         pdo();
         var without = blocks("JDBC without the library");
-        hikari("JDBC through HAProxy", without.getFirst() + "?sslmode=disable", "");
         hikari("JDBC with socketTimeout=3", without.get(1) + "&sslmode=disable", without.get(2));
+    }
+
+    /** Returns the names of all clients so far. */
+    List<String> startBehindHaproxy() throws IOException {
+        python("HAProxy", withAddresses(blocks("proxies.md", "Clients of HAProxy").getFirst()));
+        pgbouncer("PgBouncer behind HAProxy", blocks("proxies.md", "PgBouncer").stream()
+                .map(block -> block.replace("5000", ports.getFirst().toString())).toList(), ports.get(1));
+        asyncpg(withAddresses(blocks("asyncpg").getFirst()));
+        hikari("JDBC through HAProxy", blocks("JDBC without the library").getFirst() + "&sslmode=disable", "");
         if (NODE != null) postgresJs();
+        return List.copyOf(names);
     }
 
     private void startWithJavaLibrary() throws IOException {
@@ -241,6 +248,12 @@ public final class PrintedClients implements AutoCloseable {
         return runHaproxy(blocks("proxies.md", "HAProxy").getFirst());
     }
 
+    /** HAProxy sends all to the first node, as it does until its checks have found that this is a standby. */
+    int startHaproxyWithoutChecks() throws IOException {
+        return runHaproxy(
+                blocks("proxies.md", "HAProxy").getFirst().replaceAll("server db[23] .*| check port 8008", ""));
+    }
+
     int startHaproxyWithTcpUt() throws IOException {
         return runHaproxy(blocks("proxies.md", "HAProxy").getFirst().replaceAll("server (db.) .*",
                 blocks("proxies.md", "HAProxy").get(1).replace("db1", "$1")));
@@ -258,6 +271,8 @@ public final class PrintedClients implements AutoCloseable {
         var config = debians + printed.replace("*:5000", "127.0.0.1:" + ports.getFirst());
         for (var node : cluster.nodes()) config = config.replace("db" + node.spec().number() + ":5432", Jdbc.at(node));
         run("haproxy", List.of("haproxy", "-db", "-f", write("haproxy.cfg", config + "\n").toString()));
+        Await.condition("HAProxy listens", LIMIT,
+                () -> !Exec.run(List.of("ss", "-Htln", "sport = :" + ports.getFirst())).isBlank(), this::logs);
         return ports.getFirst();
     }
 
