@@ -49,7 +49,7 @@
       <version>5.1.0</version>
       <scope>test</scope>
     </dependency>
-    <!-- These three are the application of CommitsInDoubtTest. -->
+    <!-- These five are the application of CommitsInDoubtTest. -->
     <dependency>
       <groupId>org.springframework</groupId>
       <artifactId>spring-orm</artifactId>
@@ -66,6 +66,18 @@
       <groupId>org.springframework</groupId>
       <artifactId>spring-context</artifactId>
       <version>6.2.11</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.tomcat</groupId>
+      <artifactId>tomcat-jdbc</artifactId>
+      <version>10.1.46</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.commons</groupId>
+      <artifactId>commons-dbcp2</artifactId>
+      <version>2.13.0</version>
       <scope>test</scope>
     </dependency>
     <!-- ./dev clients fetches the engine itself: clients/debezium. -->

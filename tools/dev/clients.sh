@@ -36,7 +36,7 @@ install_java_library() (
 # notice. $@: the properties for the test.
 commits_in_doubt() {
     local test=CommitsInDoubtTest#eachSuccessHasItsRowAndNoErrorHasOne
-    [[ $* == *pgreplica.node=* && $* == *pgreplica.drivers=* ]] || return 0
+    [[ $* == *pgreplica.drivers=* ]] || return 0
     if (servers 18 >/dev/null); then
         cluster_tests --pg 18 -Dpgreplica.cheap=true "$@" -Dtest=$test
     else

@@ -1,62 +1,122 @@
-// Each query builder commits numbered payments, and prints how each one ended. CommitsInDoubtTest runs this.
-// A line on the standard input breaks all connections.
-import { setTimeout } from 'node:timers/promises';
+// Each way to commit that a query builder's guide shows. CommitsInDoubtTest runs this, as its PayingProgram describes.
+import { createInterface } from 'node:readline';
 import { PrismaPg } from '@prisma/adapter-pg';
 import { PrismaClient } from '@prisma/client';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import Knex from 'knex';
 import { Kysely, PostgresDialect } from 'kysely';
+import pg from 'pg';
 import { Pool } from 'pg-replica-pool';
 
-const url = process.env.CLUSTER_URL;
-
-/** @type {Set<import('pg').PoolClient>} */
-const open = new Set();
-process.stdin.on('end', process.exit).on('data', () => {
-    for (const client of open) client.connection.stream.destroy();
-    open.clear();
-    console.log('broken');
-});
+const PATIENCE_MILLIS = 600_000;
 
 function newPool() {
-    const pool = new Pool({ connectionString: url, resolveCommits: true, resolveTimeoutMillis: 600_000 });
-    return pool.on('connect', (client) => open.add(client));
+    const config = { connectionString: process.env.CLUSTER_URL, max: 2 };
+    if (!process.env.PLAIN) return new Pool({ ...config, resolveCommits: true, resolveTimeoutMillis: PATIENCE_MILLIS });
+    return new pg.Pool(config).on('error', () => {}).on('connect', (client) => client.on('error', () => {}));
 }
 
-/** @type {Record<string, (pool: Pool) => (id: string) => Promise<unknown>>} */
-const payers = {
-    Knex(pool) {
-        const knex = Knex({ client: 'pg', connectionPool: pool });
-        return (id) => knex.transaction((tx) => tx('payments').insert({ id }));
+const newKnex = () => Knex({ client: 'pg', connectionPool: newPool(), log: { warn: console.error } });
+const newKysely = () => new Kysely({ dialect: new PostgresDialect({ pool: newPool() }) });
+const newPrisma = () =>
+    new PrismaClient({
+        adapter: new PrismaPg(newPool()),
+        transactionOptions: { timeout: PATIENCE_MILLIS, maxWait: PATIENCE_MILLIS },
+    });
+
+/** @type {Record<string, () => (id: string) => Promise<unknown>>} */
+const ways = {
+    pg() {
+        const pool = newPool();
+        return async (id) => {
+            const client = await pool.connect();
+            try {
+                await client.query('BEGIN');
+                await client.query('INSERT INTO payments VALUES ($1)', [id]);
+                await client.query('COMMIT');
+            } catch (error) {
+                await client.query('ROLLBACK');
+                throw error;
+            } finally {
+                client.release();
+            }
+        };
     },
-    Kysely(pool) {
-        const kysely = new Kysely({ dialect: new PostgresDialect({ pool }) });
-        return (id) => kysely.transaction().execute((tx) => tx.insertInto('payments').values({ id }).execute());
+    'Knex.callback'() {
+        const knex = newKnex();
+        return (id) => knex.transaction((trx) => trx('payments').insert({ id }));
     },
-    Drizzle(pool) {
-        const db = drizzle({ client: pool });
+    'Knex.commitInCallback'() {
+        const knex = newKnex();
+        return (id) =>
+            knex.transaction((trx) => {
+                knex('payments').transacting(trx).insert({ id }).then(trx.commit).catch(trx.rollback);
+            });
+    },
+    'Knex.byHand'() {
+        const knex = newKnex();
+        return async (id) => {
+            const trx = await knex.transaction();
+            try {
+                await trx('payments').insert({ id });
+                await trx.commit();
+                await trx.executionPromise;
+            } catch (error) {
+                await trx.rollback();
+                throw error;
+            }
+        };
+    },
+    'Kysely.callback'() {
+        const kysely = newKysely();
+        return (id) => kysely.transaction().execute((trx) => trx.insertInto('payments').values({ id }).execute());
+    },
+    'Kysely.byHand'() {
+        const kysely = newKysely();
+        return async (id) => {
+            const trx = await kysely.startTransaction().execute();
+            try {
+                await trx.insertInto('payments').values({ id }).execute();
+                await trx.commit().execute();
+            } catch (error) {
+                await trx.rollback().execute();
+                throw error;
+            }
+        };
+    },
+    Drizzle() {
+        const db = drizzle({ client: newPool() });
         return (id) => db.transaction((tx) => tx.execute(`INSERT INTO payments VALUES ('${id}')`));
     },
-    Prisma(pool) {
-        const prisma = new PrismaClient({ adapter: new PrismaPg(pool) });
-        const patient = { timeout: 3_600_000, maxWait: 3_600_000 };
-        return (id) => prisma.$transaction((tx) => tx.$executeRaw`INSERT INTO payments VALUES (${id})`, patient);
+    'Prisma.callback'() {
+        const prisma = newPrisma();
+        return (id) => prisma.$transaction((tx) => tx.payments.create({ data: { id } }));
+    },
+    'Prisma.batch'() {
+        const prisma = newPrisma();
+        return (id) =>
+            prisma.$transaction([
+                prisma.payments.create({ data: { id } }),
+                prisma.receipts.create({ data: { payment: id } }),
+            ]);
+    },
+    'Prisma.nested'() {
+        const prisma = newPrisma();
+        return (id) => prisma.payments.create({ data: { id, receipts: { create: {} } } });
     },
 };
 
-/** @type {(error: any) => string} Drizzle wraps the pool's error, and Prisma has a name of its own for 40001. */
-const stateOf = (error) => error.code ?? error.cause?.originalCode ?? error.cause?.code;
+/** @type {(error: any) => string} Drizzle and Prisma wrap the pool's error. */
+const stateOf = (error) =>
+    error.code === 'P2034' ? '40001' : (error.code ?? error.cause?.originalCode ?? error.cause?.code);
 
-await Promise.all(
-    Object.entries(payers).map(async ([name, begin]) => {
-        const pay = begin(newPool());
-        for (let number = 1; ; number++) {
-            const outcome = await pay(`${name}-${number}`).then(
-                () => 'committed',
-                (error) => `${stateOf(error)} ${`${error}`.replaceAll('\n', ' ')}`,
-            );
-            console.log(`${name}-${number} ${outcome}`);
-            await setTimeout(outcome === 'committed' ? 10 : 100);
-        }
-    }),
-);
+const payers = new Map(Object.entries(ways).map(([name, begin]) => [name, begin()]));
+console.log('payers', ...payers.keys());
+for await (const line of createInterface({ input: process.stdin })) {
+    const [name, id] = line.split(' ');
+    Promise.resolve(payers.get(name)?.(id)).then(
+        () => console.log(id, 'committed'),
+        (error) => console.log(id, `${stateOf(error)} ${error}`.replaceAll('\n', ' ')),
+    );
+}
+process.exit();

@@ -41,6 +41,8 @@ class DriversTest {
         }
         assertThat(Files.readAllLines(CLIENTS.resolve("node/test/commits.test.js")).stream().map(String::strip))
                 .containsAll(Recipe.blocksIn(Payers.PAGE, "Node.js").getFirst());
+        assertThat(Files.readAllLines(CLIENTS.resolve("node/test/payers.js")).stream().map(String::strip))
+                .containsSequence(Recipe.blocksIn(Payers.PAGE, "Node.js").getLast());
         assertThat(Files.readAllLines(CLIENTS.resolve("spring/pom.xml")).stream().map(String::strip))
                 .containsSequence(Recipe.blocksIn("clients.md", "JDBC").get(1))
                 .containsSequence(Recipe.blocksIn("clients.md", "JDBC").get(2));

@@ -1,166 +1,160 @@
 package pgreplica.clustertests.clients;
 
-import static pgreplica.harness.Await.LIMIT;
-
 import java.io.IOException;
-import java.io.StringReader;
-import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.Properties;
-import java.util.Queue;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.TimeUnit;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.stream.Collectors;
 
-import com.zaxxer.hikari.HikariConfig;
-import com.zaxxer.hikari.HikariDataSource;
-import jakarta.persistence.Entity;
-import jakarta.persistence.Id;
-import jakarta.persistence.Table;
-import org.postgresql.core.BaseConnection;
-import org.springframework.jdbc.core.JdbcTemplate;
-import org.springframework.jdbc.support.JdbcTransactionManager;
-import org.springframework.orm.jpa.JpaTransactionManager;
-import org.springframework.orm.jpa.LocalContainerEntityManagerFactoryBean;
-import org.springframework.orm.jpa.SharedEntityManagerCreator;
-import org.springframework.orm.jpa.persistenceunit.PersistenceManagedTypes;
-import org.springframework.orm.jpa.vendor.HibernateJpaVendorAdapter;
-import org.springframework.transaction.TransactionDefinition;
-import org.springframework.transaction.support.TransactionTemplate;
-
-import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
-import pgreplica.harness.run.Exec;
 
-/**
- * Applications with the lines of docs/commit-outcome.md. Each inserts one row after the other into "payments", in a
- * transaction of its own, and notes how that ended. The ID of a row is the payer's name, a hyphen, and a number.
- */
+/** The programs of {@link CommitsInDoubtTest} and their payments. A further library adds a row to programs(). */
 final class Payers implements AutoCloseable {
     static final String PAGE = "commit-outcome.md";
     static final String COMMITTED = "committed";
-    /** The manual's loop for psycopg repeats a payment until it is committed. The libraries repeat nothing. */
-    static final String LOOP = "psycopg";
-    static final List<String> WITH_LIBRARIES = List.of("HikariCP", "Spring", "Hibernate", "Knex", "Kysely", "Drizzle",
-            "Prisma");
+    static final String NOT_COMMITTED = "40001";
+    static final String UNKNOWN = "08007";
 
-    /** For each ID either COMMITTED, or the SQLSTATE and the message of the error. */
-    final Map<String, String> outcomes = new ConcurrentHashMap<>();
+    /**
+     * A program as {@link PayingProgram} describes it. One that resolves commits is also run with the plain driver. The
+     * row is left out unless the system property that it needs is set.
+     */
+    private record Row(String name, boolean resolves, String needs, String... command) {}
+
+    private static List<Row> programs() throws IOException {
+        var node = System.getProperty("pgreplica.node");
+        var drivers = System.getProperty("pgreplica.drivers");
+        return List.of(
+                new Row("Java", true, "java.home", System.getProperty("java.home") + "/bin/java", "-XX:+UseSerialGC",
+                        "-XX:TieredStopAtLevel=1", "-cp", System.getProperty("java.class.path"),
+                        JavaPayers.class.getName(), PrintedClients.blocks(PAGE, "Java").getFirst()),
+                new Row("Node.js", true, "pgreplica.node", "node", node + "/test/payers.js"),
+                new Row("loop", false, "pgreplica.drivers", drivers, "python3", "-uc", loopOfTheManual()));
+    }
+
+    private static String loopOfTheManual() throws IOException {
+        var printed = PrintedClients.blocks(PAGE, "psycopg");
+        return """
+                import os, random, sys, threading, time, psycopg
+                URL = os.environ["CLUSTER_URL"]
+                %s
+                def pay(payment):
+                    try:
+                %s
+                        sys.stdout.write(f"{payment} committed\\n")
+                    except psycopg.Error as error:
+                        sys.stdout.write(f"{payment} {error.sqlstate} {error!r}\\n")
+                print("payers psycopg")
+                for line in sys.stdin:
+                    threading.Thread(target=pay, args=line.split()[1:], daemon=True).start()"""
+                .formatted(printed.getFirst(), printed.get(1).indent(8));
+    }
+
+    /** One way to commit in one program. The control is null unless it resolves commits. */
+    record Payer(String label, String name, PayingProgram program, Payer control) {
+        @Override
+        public String toString() {
+            return label + ":" + name;
+        }
+    }
+
+    /** One transaction, which inserts its ID. */
+    static final class Payment {
+        final Payer payer;
+        final String id;
+        /** COMMITTED, or the SQLSTATE and the message of the error. It is null until the payment ends. */
+        volatile String outcome;
+        /** The payment that was begun as soon as this one had ended. */
+        volatile Payment next;
+        /** So many more payments follow, each at once after the one before. */
+        volatile int followers;
+
+        private Payment(Payer payer, String id, int followers) {
+            this.payer = payer;
+            this.id = id;
+            this.followers = followers;
+        }
+
+        boolean endedWith(String word) {
+            return outcome != null && (outcome + " ").startsWith(word + " ");
+        }
+
+        @Override
+        public String toString() {
+            return id + " " + outcome;
+        }
+    }
+
+    final List<Payer> resolving = new ArrayList<>();
+    /** The controls, and the programs that resolve no commit. */
+    final List<Payer> others = new ArrayList<>();
+    final List<Payment> payments = new CopyOnWriteArrayList<>();
+    private final Map<String, Payment> open = new ConcurrentHashMap<>();
+    private final List<PayingProgram> running = new ArrayList<>();
     private final Cluster cluster;
-    private final Queue<String> otherOutput = new ConcurrentLinkedQueue<>();
-    private final Queue<BaseConnection> borrowed = new ConcurrentLinkedQueue<>();
-    private final List<HikariDataSource> pools = new ArrayList<>();
-    private final List<Process> programs = new ArrayList<>();
-    private final ExecutorService threads = Executors.newCachedThreadPool(Thread.ofPlatform().daemon().factory());
-
-    private interface Payer {
-        void pay(String id) throws SQLException;
-    }
-
-    @Entity
-    @Table(name = "payments")
-    static class Payment {
-        @Id
-        String id;
-    }
 
     Payers(Cluster cluster) {
         this.cluster = cluster;
     }
 
-    void start() throws IOException {
-        run("node", System.getProperty("pgreplica.node") + "/test/payers.js");
-        var printed = PrintedClients.blocks(PAGE, "psycopg");
-        run(System.getProperty("pgreplica.drivers"), "python3", "-uc", """
-                import itertools, os, random, time, psycopg
-                URL = os.environ["CLUSTER_URL"]
-                %s
-                for number in itertools.count(1):
-                    payment = f"psycopg-{number}"
-                %s
-                    print(payment, "committed")
-                    time.sleep(0.1)""".formatted(printed.getFirst(), printed.get(1).indent(4)));
-        repeat("HikariCP", plainJdbc(pool()));
-        repeat("Spring", springJdbc(pool()));
-        repeat("Hibernate", hibernate(pool()));
-    }
-
-    private static Payer plainJdbc(HikariDataSource pool) {
-        return id -> {
-            try (var connection = pool.getConnection()) {
-                connection.setAutoCommit(false);
-                try (var insert = connection.prepareStatement("insert into payments values (?)")) {
-                    insert.setString(1, id);
-                    insert.executeUpdate();
-                    connection.commit();
-                } finally {
-                    connection.setAutoCommit(true);
-                }
+    /** The plain drivers connect to HAProxy, since some take only one host. -Dpgreplica.payers=A,B picks rows. */
+    void start(int proxyPort) throws IOException {
+        record Started(String name, PayingProgram program, PayingProgram plain) {}
+        // All payers log in at once, and share the nodes' processors.
+        var direct = cluster.uri().replaceFirst("connect_timeout.*", "connect_timeout=6");
+        var proxied = direct.replaceFirst("@[^/]*", "@127.0.0.1:" + proxyPort);
+        var picked = System.getProperty("pgreplica.payers");
+        var started = new ArrayList<Started>();
+        for (var row : programs()) {
+            if (System.getProperty(row.needs) == null) continue;
+            if (picked != null && !List.of(picked.split(",")).contains(row.name)) continue;
+            started.add(new Started(row.name, run(row, row.name, Map.of("CLUSTER_URL", direct)),
+                    row.resolves ? run(row, "plain-" + row.name, Map.of("CLUSTER_URL", proxied, "PLAIN", "1")) : null));
+        }
+        for (var each : started) {
+            if (each.plain != null) each.plain.awaitPayers();
+            for (var name : each.program.awaitPayers()) {
+                var control = each.plain == null ? null : new Payer("plain-" + each.name, name, each.plain, null);
+                var payer = new Payer(each.name, name, each.program, control);
+                if (control != null) resolving.add(payer);
+                others.add(control == null ? payer : control);
             }
-        };
+        }
     }
 
-    /** Its isolation level gives Spring and the pool more to reset after a commit. */
-    private static Payer springJdbc(HikariDataSource pool) {
-        var transactions = new TransactionTemplate(new JdbcTransactionManager(pool));
-        transactions.setIsolationLevel(TransactionDefinition.ISOLATION_REPEATABLE_READ);
-        var jdbc = new JdbcTemplate(pool);
-        return id -> transactions.executeWithoutResult(_ -> jdbc.update("insert into payments values (?)", id));
+    private PayingProgram run(Row row, String label, Map<String, String> environment) throws IOException {
+        var log = cluster.blueprint().home().resolve(label + ".log");
+        running.add(new PayingProgram(List.of(row.command), environment, log, this::ended));
+        return running.getLast();
     }
 
-    private static Payer hibernate(HikariDataSource pool) {
-        var factory = new LocalContainerEntityManagerFactoryBean();
-        factory.setDataSource(pool);
-        factory.setJpaVendorAdapter(new HibernateJpaVendorAdapter());
-        factory.setManagedTypes(PersistenceManagedTypes.of(Payment.class.getName()));
-        factory.afterPropertiesSet();
-        var transactions = new TransactionTemplate(new JpaTransactionManager(factory.getObject()));
-        var entities = SharedEntityManagerCreator.createSharedEntityManager(factory.getObject());
-        return id -> transactions.executeWithoutResult(_ -> {
-            var payment = new Payment();
-            payment.id = id;
-            entities.persist(payment);
-        });
+    List<Payer> all() {
+        var all = new ArrayList<>(resolving);
+        all.addAll(others);
+        return all;
     }
 
-    private HikariDataSource pool() throws IOException {
-        var printed = new Properties();
-        printed.load(new StringReader(PrintedClients.blocks(PAGE, "Java").getFirst()));
-        var config = new HikariConfig(printed);
-        config.setJdbcUrl("jdbc:postgresql://" + Jdbc.list(cluster.nodes()) + "/app?" + Jdbc.FOLLOWING
-                + "&resolveTimeout=600");
-        config.setUsername("app");
-        config.setPassword(cluster.blueprint().passwords().application());
-        config.setMaximumPoolSize(2);
-        pools.add(new HikariDataSource(config) {
-            @Override
-            public Connection getConnection() throws SQLException {
-                var connection = super.getConnection();
-                borrowed.add(connection.unwrap(BaseConnection.class));
-                return connection;
-            }
-        });
-        return pools.getLast();
+    synchronized Payment pay(Payer payer, int followers) {
+        var payment = new Payment(payer, payments.size() + ":" + payer, followers);
+        payments.add(payment);
+        open.put(payment.id, payment);
+        payer.program.pay(payer.name, payment.id);
+        return payment;
     }
 
-    private void repeat(String name, Payer payer) {
-        var _ = threads.submit(() -> {
-            for (int number = 1;; number++) {
-                var outcome = COMMITTED;
-                try {
-                    payer.pay(name + "-" + number);
-                } catch (SQLException | RuntimeException error) {
-                    outcome = stateOf(error) + " " + error;
-                }
-                outcomes.put(name + "-" + number, outcome);
-                TimeUnit.MILLISECONDS.sleep(outcome.equals(COMMITTED) ? 10 : 100);
-            }
-        });
+    private void ended(String id, String outcome) {
+        var payment = open.get(id);
+        if (payment == null) return;
+        if (payment.followers > 0) payment.next = pay(payment.payer, payment.followers - 1);
+        payment.outcome = outcome;
+        open.remove(id);
+    }
+
+    boolean areIdle() {
+        return open.isEmpty();
     }
 
     static String stateOf(Throwable error) {
@@ -168,38 +162,15 @@ final class Payers implements AutoCloseable {
         return error == null ? null : stateOf(error.getCause());
     }
 
-    /** The program ends by itself if this JVM is killed. */
-    private void run(String... program) throws IOException {
-        var command = new ArrayList<>(List.of("timeout", "--kill-after=1", "" + PrintedClients.SECONDS));
-        command.addAll(List.of(program));
-        var process = Exec.builder(command, Map.of("CLUSTER_URL", cluster.uri())).redirectErrorStream(true).start();
-        programs.add(process);
-        threads.execute(() -> process.inputReader().lines().forEach(line -> {
-            if (line.matches("\\w+-\\d+ .*")) outcomes.put(line.split(" ", 2)[0], line.split(" ", 2)[1]);
-            else otherOutput.add(line);
-        }));
-    }
-
-    /** Closes the sockets of all payers with a library, and tells the server nothing. */
-    void breakConnections() throws IOException {
-        for (BaseConnection connection; (connection = borrowed.poll()) != null;) connection.getQueryExecutor().abort();
-        programs.getFirst().getOutputStream().write('\n');
-        programs.getFirst().getOutputStream().flush();
-        Await.condition("Node.js has broken its connections", LIMIT, () -> otherOutput.remove("broken"),
-                this::describe);
-    }
-
     String describe() {
-        var errors = outcomes.entrySet().stream().filter(outcome -> !outcome.getValue().equals(COMMITTED))
-                .map(Object::toString).sorted().limit(40).toList();
-        return String.join("\n", otherOutput) + "\n" + String.join("\n", errors);
+        var errors = payments.reversed().stream().filter(each -> each.outcome != null && !each.endedWith(COMMITTED))
+                .limit(20).map(Payment::toString).collect(Collectors.joining("\n"));
+        return "under way: " + open.keySet() + "\nthe last errors:\n" + errors + "\n"
+                + running.stream().map(PayingProgram::describe).collect(Collectors.joining("\n"));
     }
 
     @Override
     public void close() {
-        programs.forEach(Process::destroy);
-        programs.forEach(program -> program.onExit().join());
-        threads.shutdownNow();
-        pools.forEach(HikariDataSource::close);
+        running.forEach(PayingProgram::close);
     }
 }
