@@ -112,8 +112,11 @@ public final class Cluster implements AutoCloseable {
         blueprint.serverCopy().install(PgInstall.find(blueprint.version()), build);
     }
 
-    synchronized void mountDisks(long megabytes) {
-        for (var node : voters) disks.put(node.name(), LoopDisk.at(node.files().home(), megabytes));
+    synchronized void mountDisks(long megabytes, boolean onVolumes) {
+        for (var node : voters) {
+            var home = node.files().home();
+            disks.put(node.name(), onVolumes ? LoopDisk.onVolumeAt(home, megabytes) : LoopDisk.at(home, megabytes));
+        }
     }
 
     /** Empty unless the cluster was built with {@link ClusterBuilder#ownDisks}. */

@@ -48,6 +48,7 @@ public final class ClusterBuilder {
     private Path otherBuild;
     private boolean namespaces;
     private boolean ownDisks;
+    private boolean ownVolumes;
     private long diskMegabytes = LoopDisk.DEFAULT_MEGABYTES;
 
     ClusterBuilder(int count) {
@@ -100,6 +101,12 @@ public final class ClusterBuilder {
 
     public ClusterBuilder ownDisksOf(long megabytes) {
         diskMegabytes = megabytes;
+        return ownDisks(true);
+    }
+
+    /** Each node's disk is like a cloud volume, whose rate can be limited. */
+    public ClusterBuilder ownVolumes() {
+        ownVolumes = true;
         return ownDisks(true);
     }
 
@@ -202,7 +209,7 @@ public final class ClusterBuilder {
             if (blueprint.needsExtension()) provideExtension(blueprint);
             if (Boolean.getBoolean("pgreplica.crashes")) blueprint.crashes().install();
             network.create(count);
-            if (ownDisks) cluster.mountDisks(diskMegabytes);
+            if (ownDisks) cluster.mountDisks(diskMegabytes, ownVolumes);
             var secret = random();
             long identifier = FreshData.newIdentifier();
             // All end, also when one fails: what still writes cannot be removed.

@@ -9,55 +9,70 @@ import java.util.Optional;
 import org.assertj.core.api.SoftAssertions;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.CsvSource;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Layout;
 import pgreplica.harness.bench.BusyBench;
-import pgreplica.harness.bench.BusySite;
-import pgreplica.harness.run.Account;
-import pgreplica.harness.run.Cgroups;
+import pgreplica.harness.bench.BusySite.Case;
+import pgreplica.harness.bench.Storage;
 
-/** A small form of {@code ./dev bench busy}, beside the last release. */
+/** A part of {@code ./dev bench busy} in which each layout meets each kind of storage, beside the last release. */
 @Tag("cluster")
 @Tag("long")
 @Tag("speed")
 class BusySpeedTest {
     /** It is five times what a shutdown may take, so a pause that includes a checkpoint stands out in one run. */
     private static final Duration CHECKPOINT = Duration.ofSeconds(15);
+    /** PostgreSQL's own pace would take 270 s. */
+    private static final Duration LONGEST_CHECKPOINT = Duration.ofSeconds(90);
     /** The 3 s of the shutdown, and the election and the promotion on a slow volume. */
     private static final double LONGEST_PAUSE_MILLIS = 6_000;
+    /** With a witness, commits wait 5 s for a standby that goes away. */
+    private static final double LONGEST_PAUSE_FOR_A_STANDBY_MILLIS = 9_000;
+    /** It is less than those 5 s. */
+    private static final double LONGEST_FAILOVER_MILLIS = 4_500;
     /** Supervisors commonly kill a server 30 s after they have told it to stop. */
     private static final double LONGEST_STOP_MILLIS = 27_000;
 
     @ParameterizedTest
-    @EnumSource(names = {"THREE", "WITNESS"})
+    @CsvSource({"THREE, volume, crash switchover stop", "THREE, cgroup, crash switchover", "THREE, link, lost stop",
+            "WITNESS, volume, lost reboot", "WITNESS, cgroup, crash stop", "WITNESS, link, lost switchover"})
     @Guards(P11)
-    void clientsWaitNoLongerThanWithTheLastRelease(Layout layout) {
-        assumeTrue(Account.isRoot() && Cgroups.canLimitWrites(), "needs the right to mount and to make cgroups");
+    void eachPauseHasItsBoundAndIsNoLongerThanWithTheLastRelease(Layout layout, Storage storage, String events) {
+        assumeTrue(BusyBench.canRun(), "needs the right to mount and to make cgroups");
         var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
-        var bench = new BusyBench("quorum", CHECKPOINT, System.getenv().getOrDefault("PGREPLICA_PG", "15"));
+        var bench = new BusyBench(Optional.empty(), CHECKPOINT, LONGEST_CHECKPOINT,
+                System.getenv().getOrDefault("PGREPLICA_PG", "15"));
         var checks = new SoftAssertions();
-        try (var ours = bench.site(layout, Optional.empty());
-                var theirs = bench.site(layout, Optional.of(former))) {
-            for (var event : BusySite.Case.values()) {
+        try (var ours = bench.site(layout, storage, Optional.empty());
+                var theirs = bench.site(layout, storage, Optional.of(former))) {
+            for (var name : events.split(" ", -1)) {
+                var event = Case.valueOf(name);
                 var results = BusyBench.atOnce(List.of(ours, theirs), event);
                 var now = results.getFirst();
-                var run = layout + ", " + event + ": " + now + "; last release: " + results.getLast();
+                var run = layout + ", " + storage + ", " + event + ": " + now + "; last release: " + results.getLast();
                 System.out.println(run);
                 checks.assertThat(now.lostRows()).as("lost rows, " + run).isZero();
                 checks.assertThat(now.cloned()).as("a clone, " + run).isFalse();
+                checks.assertThat(now.checkpointed()).as("the checkpoint, " + run).isPresent();
                 checks.assertThat(now.pause()).as("the pause, " + run)
-                        .isLessThanOrEqualTo(results.getLast().pause() * 1.25 + 3_000);
-                // With a witness, commits wait for the former primary, and so for all of its checkpoint.
-                if (layout == Layout.WITNESS) continue;
-                checks.assertThat(now.pause()).as("the pause, " + run).isLessThanOrEqualTo(LONGEST_PAUSE_MILLIS);
-                if (event == BusySite.Case.stop) {
+                        .isLessThanOrEqualTo(results.getLast().pause() * 1.25 + 3_000)
+                        .isLessThanOrEqualTo(longestPause(layout, event));
+                if (event == Case.stop) {
                     checks.assertThat(now.replaced().orElseThrow()).as("the next primary, " + run)
                             .isLessThanOrEqualTo(LONGEST_STOP_MILLIS);
                 }
             }
         }
         checks.assertAll();
+    }
+
+    private static double longestPause(Layout layout, Case event) {
+        return switch (event) {
+            case crash, lost -> LONGEST_FAILOVER_MILLIS;
+            case switchover -> LONGEST_PAUSE_MILLIS;
+            case reboot, stop -> layout == Layout.WITNESS ? LONGEST_PAUSE_FOR_A_STANDBY_MILLIS : LONGEST_PAUSE_MILLIS;
+        };
     }
 }

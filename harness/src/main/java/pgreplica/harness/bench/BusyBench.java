@@ -9,53 +9,83 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
+import java.util.stream.Stream;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Layout;
+import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Cgroups;
+import pgreplica.harness.run.Volume;
 
-/** What a change of the primary costs on a {@link BusySite}. */
+/** The table of pauses: what each change of the primary costs on each {@link BusySite}. */
 public final class BusyBench {
+    private static final String PAUSE = "longest pause of writes";
+    private static final String TWO_COPIES = "two copies again after";
+
     private final Map<String, Statistics> figures = new LinkedHashMap<>();
-    private final String syncMode;
+    private final Optional<String> syncMode;
     private final Duration checkpoint;
+    private final Duration watch;
     private final String version;
 
-    /** @param checkpoint how long a volume needs for all pages that the clients change */
-    public BusyBench(String syncMode, Duration checkpoint, String version) {
-        if (!Cgroups.canLimitWrites()) throw new HarnessException("this needs the right to mount and to make cgroups");
+    /**
+     * @param syncMode empty for the one that the manual recommends for each layout
+     * @see BusySite.Plan
+     */
+    public BusyBench(Optional<String> syncMode, Duration checkpoint, Duration watch, String version) {
+        if (!canRun()) throw new HarnessException("this needs root, FUSE, loop devices and cgroups");
         if (checkpoint.toSeconds() < 1 || checkpoint.toSeconds() > 120)
             throw new HarnessException("the checkpoint must take 1 to 120 seconds");
         this.syncMode = syncMode;
         this.checkpoint = checkpoint;
+        this.watch = watch;
         this.version = version;
     }
 
-    /** @param beside the build of another release */
-    public Report run(List<Layout> layouts, List<BusySite.Case> cases, int runs, Optional<Path> beside) {
+    public static boolean canRun() {
+        return Account.isRoot() && Cgroups.canLimitWrites() && Volume.isAvailable();
+    }
+
+    /** @param beside the builds of other releases */
+    public Report run(List<Layout> layouts, List<Storage> storages, List<BusySite.Case> cases, int runs,
+            List<Path> beside) {
+        var builds = Stream.concat(Stream.of(Optional.<Path>empty()), beside.stream().map(Optional::of)).toList();
         for (var layout : layouts) {
-            try (var ours = site(layout, Optional.empty());
-                    var theirs = beside.isEmpty() ? null : site(layout, beside)) {
-                for (int turn = 0; turn < runs * cases.size(); turn++) {
-                    var event = cases.get(turn % cases.size());
-                    var results = atOnce(theirs == null ? List.of(ours) : List.of(ours, theirs), event);
-                    note(layout + ", " + event, results.getFirst());
-                    if (theirs != null) note(layout + ", " + event + ", beside", results.getLast());
-                }
-            }
+            for (var storage : storages) measure(layout, storage, cases, runs, builds);
         }
+        for (var build : builds) print(layouts, storages, cases, build);
         var report = new Report("busy", version);
-        report.condition("site", "sync_mode = " + syncMode + "; volumes write " + BusySite.WRITES_PER_SECOND
-                + " pages a second, clients change " + BusySite.UPDATES_PER_SECOND + "; a checkpoint takes "
-                + checkpoint.toSeconds() + " s");
+        report.condition("site", "the storage writes " + Storage.WRITES_PER_SECOND + " pages a second, clients change "
+                + BusyClients.UPDATES_PER_SECOND + "; a checkpoint takes " + checkpoint.toSeconds() + " s; links have "
+                + Storage.LINK_MEGABITS + " Mbit/s");
         figures.values().forEach(report::add);
         return report;
     }
 
-    public BusySite site(Layout layout, Optional<Path> build) {
-        return new BusySite(layout, syncMode, checkpoint, version, build);
+    private void measure(Layout layout, Storage storage, List<BusySite.Case> cases, int runs,
+            List<Optional<Path>> builds) {
+        var sites = new ArrayList<BusySite>();
+        try {
+            for (var build : builds) sites.add(site(layout, storage, build));
+            for (int turn = 0; turn < runs * cases.size(); turn++) {
+                var event = cases.get(turn % cases.size());
+                var results = atOnce(sites, event);
+                for (int i = 0; i < sites.size(); i++)
+                    note(cell(layout, storage, event, builds.get(i)), results.get(i));
+            }
+        } finally {
+            sites.forEach(BusySite::close);
+        }
     }
 
-    /** The sites mostly wait for their own volumes, so they need not take turns. */
+    public BusySite site(Layout layout, Storage storage, Optional<Path> build) {
+        return new BusySite(new BusySite.Plan(layout, syncMode(layout), storage, checkpoint, watch, version), build);
+    }
+
+    private String syncMode(Layout layout) {
+        return syncMode.orElse(layout == Layout.WITNESS ? "quorum_available" : "quorum");
+    }
+
+    /** The sites mostly wait for their own storage, so they need not take turns. */
     public static List<BusySite.Result> atOnce(List<BusySite> sites, BusySite.Case event) {
         try (var threads = Executors.newCachedThreadPool()) {
             var results = sites.stream().map(site -> CompletableFuture.supplyAsync(() -> site.measure(event), threads))
@@ -64,16 +94,43 @@ public final class BusyBench {
         }
     }
 
-    private void note(String run, BusySite.Result result) {
-        System.out.println(run + ": " + result);
-        add(run + ": longest pause of writes", "ms", result.pause());
-        result.between().ifPresent(millis -> add(run + ": pause between the two primaries", "ms", millis));
-        result.replaced().ifPresent(millis -> add(run + ": another node commits after", "ms", millis));
-        add(run + (result.cloned() ? ": back, BY A CLONE, after" : ": back after"), "ms", result.back());
-        add(run + ": acknowledged rows lost", "", result.lostRows());
+    private String cell(Layout layout, Storage storage, BusySite.Case event, Optional<Path> build) {
+        return layout + ", " + storage + ", " + event + build.map(path -> ", beside " + path).orElse("") + ": ";
+    }
+
+    private void note(String cell, BusySite.Result result) {
+        System.out.println(cell + result);
+        add(cell + PAUSE, "ms", result.pause());
+        add(cell + TWO_COPIES, "ms", result.twoCopies());
+        result.replaced().ifPresent(millis -> add(cell + "another node commits after", "ms", millis));
+        result.checkpointed().ifPresent(millis -> add(cell + "its checkpoint has ended after", "ms", millis));
+        add(cell + (result.cloned() ? "back, BY A CLONE, after" : "back after"), "ms", result.back());
+        add(cell + "rewinds", "", result.rewound() ? 1 : 0);
+        add(cell + "acknowledged rows lost", "", result.lostRows());
     }
 
     private void add(String what, String unit, double value) {
         figures.computeIfAbsent(what, _ -> new Statistics(what, unit, new ArrayList<>())).values().add(value);
+    }
+
+    private void print(List<Layout> layouts, List<Storage> storages, List<BusySite.Case> cases, Optional<Path> build) {
+        System.out.println("\n" + build.map(Path::toString).orElse("This build") + ", in seconds: the " + PAUSE
+                + " (its range); " + TWO_COPIES + "\n");
+        var head = new StringBuilder("| layout | event |");
+        storages.forEach(storage -> head.append(" ").append(storage).append(" |"));
+        System.out.println(head + "\n|---|---|" + "---|".repeat(storages.size()));
+        for (var layout : layouts) {
+            for (var event : cases) {
+                var row = new StringBuilder("| " + layout + ", " + syncMode(layout) + " | " + event + " |");
+                for (var storage : storages) {
+                    var pause = figures.get(cell(layout, storage, event, build) + PAUSE);
+                    row.append(String.format(" %.1f (%.1f to %.1f); %.1f |", pause.median() / 1000,
+                            pause.quantile(0) / 1000, pause.quantile(1) / 1000,
+                            figures.get(cell(layout, storage, event, build) + TWO_COPIES).median() / 1000));
+                }
+                System.out.println(row);
+            }
+        }
+        System.out.println();
     }
 }

@@ -1,77 +1,75 @@
 package pgreplica.harness.bench;
 
-import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.List;
 import java.util.Optional;
 import java.util.OptionalDouble;
-import java.util.concurrent.Executors;
-import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.TimeUnit;
-import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
-import pgreplica.harness.HarnessException;
 import pgreplica.harness.Layout;
 import pgreplica.harness.Node;
-import pgreplica.harness.NodeStatus;
-import pgreplica.harness.Writer;
-import pgreplica.harness.run.Cgroups;
-import pgreplica.harness.run.LoopDisk;
-import pgreplica.harness.run.ProcessTable;
-import pgreplica.harness.wire.Session;
-import pgreplica.harness.wire.SqlFailure;
 
 /**
- * A cluster whose clients change pages faster than its volumes write them. So each checkpoint leaves about as many
- * dirty pages as it found, and that of a shutdown cannot be made short.
+ * A cluster with PostgreSQL's default settings on slow {@link Storage}. Where it is busy, clients change pages faster
+ * than the storage writes them. So each checkpoint leaves about as many dirty pages as it found, and that of a shutdown
+ * cannot be made short.
  */
 public final class BusySite implements AutoCloseable {
-    /** What happens to the primary. After a crash or a stop it is started again, as a supervisor would do. */
+    /**
+     * What happens to the primary. A reboot is a switchover and then a stop of the former primary. A node that is down
+     * is started again when another one commits without it.
+     */
     public enum Case {
-        crash, switchover, stop
+        crash, lost, switchover, reboot, stop
     }
 
     /**
-     * All times are in milliseconds, and count from the event.
+     * What a site is made of.
      *
-     * @param pause    the longest time between two commits
-     * @param between  the time between the former primary's last commit and another node's first
-     * @param replaced until another node's first commit; empty if the primary kept its role
-     * @param back     until the former primary streams, or is the primary again
+     * @param checkpoint how long the storage needs for all pages that the clients change
+     * @param watch      how long the checkpoint after the promotion is waited for at most
      */
-    public record Result(double pause, OptionalDouble between, OptionalDouble replaced, double back, boolean cloned,
-            int lostRows) {}
-
-    /** The rates are a tenth of those of a cloud volume with 3,000 IOPS under 5,000 updates a second. */
-    static final int WRITES_PER_SECOND = 300;
-    static final int UPDATES_PER_SECOND = 500;
-    private static final int TRANSACTIONS_PER_SECOND = 5;
-    private static final Duration LIMIT = Duration.ofMinutes(10);
-
-    private final Cluster cluster;
-    /** How many pages the clients change. The table has twice as many, so that the kernel cannot merge the writes. */
-    private final int pages;
-    /** With quorum and a witness, nobody commits while one of the two data nodes is down. */
-    private final boolean needsBothNodes;
+    public record Plan(Layout layout, String syncMode, Storage storage, Duration checkpoint, Duration watch,
+            String version) {
+        /** With quorum and a witness, nobody commits while one of the two data nodes is down. */
+        boolean needsBothNodes() {
+            return layout == Layout.WITNESS && syncMode.equals("quorum");
+        }
+    }
 
     /**
-     * @param checkpoint how long the volume needs for all pages that the clients change
-     * @param build      that of another release; empty for this one
+     * All times are in milliseconds.
+     *
+     * @param pause        the longest time between two commits, from the event until the former primary is back and the
+     *                     checkpoint after the promotion has ended
+     * @param twoCopies    from the former primary's last commit until a standby confirms commits again, and stays
+     * @param replaced     from the event until another node's first commit; empty if the primary kept its role
+     * @param checkpointed from the first commit of the next primary until its checkpoint has ended; empty if that was
+     *                     not waited for
+     * @param back         from the event until the former primary streams, or is the primary again
      */
-    public BusySite(Layout layout, String syncMode, Duration checkpoint, String version, Optional<Path> build) {
-        pages = Math.toIntExact(checkpoint.toSeconds() * WRITES_PER_SECOND);
-        needsBothNodes = layout == Layout.WITNESS && syncMode.equals("quorum");
-        var builder = Cluster.of(layout.nodes()).layout(layout).version(version).syncMode(syncMode).untraced()
-                .defaultSegments().ownDisksOf(LoopDisk.DEFAULT_MEGABYTES)
-                .set("shared_buffers", (64 + pages / 32) + "MB").set("max_wal_size", "2GB")
-                .set("checkpoint_timeout", "15min").set("wal_compression", "pglz")
-                // Else the checkpointer's flush of WAL, and every commit with it, waits behind its pages in its cgroup.
-                .set("checkpoint_flush_after", "0");
+    public record Result(double pause, double twoCopies, OptionalDouble replaced, OptionalDouble checkpointed,
+            double back, boolean rewound, boolean cloned, int lostRows) {}
+
+    static final Duration LIMIT = Duration.ofMinutes(10);
+
+    private final Plan plan;
+    private final Cluster cluster;
+    /** How many pages the clients change. */
+    private final int pages;
+
+    /** @param build that of another release; empty for this one */
+    public BusySite(Plan plan, Optional<Path> build) {
+        this.plan = plan;
+        pages = plan.storage().isBusy() ? Math.toIntExact(plan.checkpoint().toSeconds() * Storage.WRITES_PER_SECOND)
+                : 0;
+        // The harness makes both settings smaller than PostgreSQL does. A long checkpoint needs room for its pages.
+        var builder = Cluster.of(plan.layout().nodes()).layout(plan.layout()).version(plan.version())
+                .syncMode(plan.syncMode()).untraced().namespaces().set("max_wal_size", "1GB")
+                .set("shared_buffers", Math.max(128, 48 + pages / 60) + "MB");
         build.ifPresent(builder::build);
-        cluster = builder.start();
+        cluster = plan.storage().of(builder).start();
         try {
-            sql(calm(), LargeSite.table(2L * pages));
+            if (pages > 0) sql(calm(), BusyClients.table(pages));
         } catch (RuntimeException failure) {
             try (cluster) {
                 throw failure;
@@ -82,83 +80,16 @@ public final class BusySite implements AutoCloseable {
     public Result measure(Case event) {
         sql(calm(), "checkpoint");
         cluster.others(calm()).forEach(standby -> sql(standby, "checkpoint"));
-        sql(calm(), change("generate_series(0, " + (pages - 1) + ")"));
+        // A shutdown fills what is left of the segment, so that must not depend on the runs before.
+        sql(calm(), pages > 0 ? BusyClients.changeAll(pages) : "select pg_switch_wal()");
         var primary = calm();
         cluster.syncDisks();
-        long mark = primary.logMark();
-        var options = Writer.Options.following(cluster.nodes()).connections(1).pace(Duration.ofMillis(20));
-        try (var limits = new Cgroups();
-                var clients = Executors.newSingleThreadScheduledExecutor();
-                var writer = cluster.startWriter(options.statementLimit(LIMIT))) {
-            var load = clients.scheduleAtFixedRate(this::changePages, 0, 1000 / TRANSACTIONS_PER_SECOND,
-                    TimeUnit.MILLISECONDS);
-            for (var node : cluster.nodes()) {
-                throttle(limits, node, node.processes().stream().map(ProcessTable.Entry::pid).toList());
-                // Unlike a device's queue, that of a cgroup has no bound: a commit would wait for the whole checkpoint.
-                throttle(limits, node, node.processesTitled("checkpointer"));
-            }
-            writer.awaitRows(50);
-            long began = System.nanoTime();
-            strike(event, primary);
-            if (event == Case.switchover || !needsBothNodes)
-                writer.awaitRowAfter(began, node -> !node.equals(primary.name()), LIMIT);
-            if (event != Case.switchover) startAgain(limits, primary);
-            Await.condition("the former primary is back", LIMIT, cluster::isWhole, cluster::describe);
-            long back = System.nanoTime();
-            writer.awaitRowAfter(back, _ -> true, LIMIT);
-            if (load.isDone()) throw new HarnessException("the clients have failed", load.exceptionNow());
-            writer.stop();
-            var replaced = writer.acknowledged().stream().filter(row -> !row.node().equals(primary.name()))
-                    .mapToDouble(row -> (row.nanos() - began) / 1e6).min();
-            double last = writer.acknowledged().stream().filter(row -> row.node().equals(primary.name()))
-                    .mapToDouble(row -> (row.nanos() - began) / 1e6).max().orElseThrow();
-            var between = replaced.stream().map(first -> first - last).findAny();
-            return new Result(LargeSite.longestPause(writer, began), between, replaced, (back - began) / 1e6,
-                    primary.logSince(mark).contains("clones "),
-                    writer.acknowledgedButMissingFrom(cluster.awaitPrimary()).size());
-        }
-    }
-
-    private void strike(Case event, Node primary) {
-        switch (event) {
-            case crash -> primary.kill();
-            case stop -> primary.signalPostmaster("INT");
-            case switchover -> {
-                var next = cluster.others(primary).getFirst();
-                try {
-                    sql(next, "select pg_replica.switchover('" + next + "')");
-                } catch (HarnessException failure) {
-                    // The call of 1.5.0 ends with an error after 15 s, although the switchover goes on.
-                    System.out.println(failure.getMessage());
-                }
+        try (var _ = new BusyClients(cluster, pages); var limits = plan.storage().new Limits(cluster)) {
+            cluster.voters().forEach(limits::apply);
+            try (var change = new ChangeOfPrimary(cluster, plan, primary, limits)) {
+                return change.measure(event);
             }
         }
-    }
-
-    private void startAgain(Cgroups limits, Node node) {
-        Await.condition(node + " has ended", LIMIT, () -> node.life() == NodeStatus.Life.DOWN, node::describe);
-        throttle(limits, node, node.start().processes().stream().map(ProcessTable.Entry::pid).toList());
-    }
-
-    private void throttle(Cgroups limits, Node node, List<Long> pids) {
-        limits.limitVolume(pids, cluster.diskOf(node).orElseThrow().deviceNumber(), 125 << 20, WRITES_PER_SECOND);
-    }
-
-    /** An update of one row in each of these pages, which are an SQL expression for numbers below {@link #pages}. */
-    private static String change(String numbers) {
-        return "set local enable_seqscan = off; update big set n = n + 1 where id = any (array(select 1 + "
-                + 2 * LargeSite.ROWS_PER_PAGE + " * " + numbers + "))";
-    }
-
-    private void changePages() {
-        var chosen = ThreadLocalRandom.current().ints(UPDATES_PER_SECOND / TRANSACTIONS_PER_SECOND, 0, pages).boxed();
-        cluster.primary().ifPresent(primary -> {
-            try (var session = Session.open(primary.superuser("postgres"), LIMIT)) {
-                session.query(change("unnest(array" + chosen.toList() + ")"), LIMIT);
-            } catch (IOException | SqlFailure _) {
-                // The primary has just left. The next turn finds its successor.
-            }
-        });
     }
 
     private Node calm() {

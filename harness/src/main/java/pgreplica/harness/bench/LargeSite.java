@@ -10,6 +10,7 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.ObjDoubleConsumer;
 import java.util.stream.Stream;
+import pgreplica.harness.Acknowledgement;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
@@ -68,7 +69,7 @@ final class LargeSite {
             writer.awaitRowAfter(back, _ -> true, LIMIT);
             if (event == LargeBench.Case.switchover) watchSuccessor(writer, primary);
             if (load.isDone()) throw new HarnessException("the clients have failed", load.exceptionNow());
-            figure.accept("longest pause of writes", longestPause(writer.stop(), began));
+            figure.accept("longest pause of writes", longestPause(writer.stop().acknowledged(), began));
             boolean cloned = primary.logSince(mark).contains("clones ");
             if (cloned || event != LargeBench.Case.busy)
                 figure.accept(cloned ? "back, BY A CLONE, after" : "back after", (back - began) / 1e6);
@@ -190,10 +191,10 @@ final class LargeSite {
         });
     }
 
-    static double longestPause(Writer writer, long began) {
+    static double longestPause(List<Acknowledgement> rows, long began) {
         long last = began;
         long longest = 0;
-        for (long at : writer.acknowledged().stream().mapToLong(row -> row.nanos()).sorted().toArray()) {
+        for (long at : rows.stream().mapToLong(row -> row.nanos()).sorted().toArray()) {
             longest = Math.max(longest, at - last);
             last = Math.max(last, at);
         }

@@ -20,6 +20,7 @@ import pgreplica.harness.bench.RejoinBench;
 import pgreplica.harness.bench.Report;
 import pgreplica.harness.bench.SiteBench;
 import pgreplica.harness.bench.StallsBench;
+import pgreplica.harness.bench.Storage;
 import pgreplica.harness.bench.TokenBench;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
@@ -198,11 +199,16 @@ public final class BenchCommand {
     }
 
     @Command(name = "busy", mixinStandardHelpOptions = true,
-            description = "Crash, switchover and stop while clients change pages faster than the volume writes them.")
+            description = "The table of pauses: each change of the primary, on each layout and kind of slow storage.")
     static final class Busy extends Measurement {
-        @Option(names = "--case", split = ",", defaultValue = "crash,switchover,stop",
+        @Option(names = "--case", split = ",", defaultValue = "crash,lost,switchover,reboot,stop",
                 description = "${COMPLETION-CANDIDATES}")
         private List<BusySite.Case> cases;
+
+        @Option(names = "--storage", split = ",", defaultValue = "volume,cgroup,link",
+                description = "volume: busy, with a bounded queue; cgroup: busy, under a write limit; link: quiet, "
+                        + "with an archive and slow links")
+        private List<Storage> storages;
 
         @Option(names = "--layout", split = ",", defaultValue = "three,witness", paramLabel = "LAYOUT",
                 description = "three, five, witness or priority-0; three and witness by default")
@@ -215,18 +221,23 @@ public final class BenchCommand {
                 description = "how long the volume needs for all pages that the clients change")
         private int seconds;
 
-        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "quorum",
-                description = "off, quorum or quorum_available")
+        @Option(names = "--watch", paramLabel = "SECONDS", defaultValue = "300",
+                description = "how long the checkpoint after a promotion is waited for at most")
+        private int watchSeconds;
+
+        @Option(names = "--sync", paramLabel = "MODE",
+                description = "off, quorum or quorum_available; by default quorum, and with a witness quorum_available")
         private String syncMode;
 
-        @Option(names = "--beside", paramLabel = "BUILD",
-                description = "the folder build of another release, whose cluster is measured at the same time")
-        private Path beside;
+        @Option(names = "--beside", split = ",", paramLabel = "BUILD",
+                description = "the folders build of other releases, whose clusters are measured at the same time")
+        private List<Path> beside = List.of();
 
         @Override
         Report measure() {
-            return new BusyBench(syncMode, Duration.ofSeconds(seconds), version)
-                    .run(layouts.stream().map(Layout::named).toList(), cases, runs, Optional.ofNullable(beside));
+            return new BusyBench(Optional.ofNullable(syncMode), Duration.ofSeconds(seconds),
+                    Duration.ofSeconds(watchSeconds), version)
+                    .run(layouts.stream().map(Layout::named).toList(), storages, cases, runs, beside);
         }
     }
 

@@ -5,6 +5,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import pgreplica.harness.Await;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Trees;
@@ -27,6 +28,7 @@ public final class LoopDisk implements AutoCloseable {
 
     private final Path mount;
     private final Path image;
+    private Optional<Volume> volume = Optional.empty();
     private boolean isMounted;
 
     private LoopDisk(Path mount) {
@@ -40,11 +42,28 @@ public final class LoopDisk implements AutoCloseable {
     }
 
     public static LoopDisk at(Path directory, long megabytes) {
+        var disk = formatted(directory, megabytes);
+        disk.mount();
+        return disk;
+    }
+
+    /** The same on a {@link Volume}. Such a disk cannot lose power. */
+    public static LoopDisk onVolumeAt(Path directory, long megabytes) {
+        var disk = formatted(directory, megabytes);
+        disk.volume = Optional.of(new Volume(disk.image));
+        disk.mount();
+        return disk;
+    }
+
+    private static LoopDisk formatted(Path directory, long megabytes) {
         var disk = new LoopDisk(directory);
         Exec.run(List.of("dd", "if=/dev/null", "of=" + disk.image, "conv=excl", "bs=1M", "seek=" + megabytes));
         Exec.run(List.of("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_journal_init", disk.image.toString()));
-        disk.mount();
         return disk;
+    }
+
+    public Volume volume() {
+        return volume.orElseThrow();
     }
 
     /** Whether this machine lets us make such a disk and cut its power. Containers often do not. */
@@ -63,7 +82,8 @@ public final class LoopDisk implements AutoCloseable {
 
     private void mount() {
         Exec.run(List.of("mkdir", mount.toString()));
-        Exec.run(List.of("mount", "-o", "loop,discard,noinit_itable", image.toString(), mount.toString()));
+        Exec.run(List.of("mount", "-o", volume.isPresent() ? "noinit_itable" : "loop,discard,noinit_itable",
+                volume.map(Volume::device).orElse(image.toString()), mount.toString()));
         isMounted = true;
     }
 
@@ -92,6 +112,7 @@ public final class LoopDisk implements AutoCloseable {
     @Override
     public void close() {
         if (!isMounted) return;
+        volume.ifPresent(Volume::close);
         Exec.run(List.of("umount", "--lazy", mount.toString()));
         isMounted = false;
         // This also unmounts it in the mount namespaces that were made meanwhile.

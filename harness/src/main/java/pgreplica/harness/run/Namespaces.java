@@ -106,6 +106,16 @@ public record Namespaces(String id, int subnet) implements Network {
                 String.valueOf(time.toMillis() / 1000.0)));
     }
 
+    /** What the node sends is limited to this rate, with a queue of 20 ms. */
+    public void limitRate(int node, int megabits) {
+        Exec.run(List.of("tc", "-n", namespace(node), "qdisc", "replace", "dev", "eth0", "root", "tbf", "rate",
+                megabits + "mbit", "burst", "256k", "latency", "20ms"));
+    }
+
+    public void liftRate(int node) {
+        Exec.attempt(List.of("tc", "-n", namespace(node), "qdisc", "del", "dev", "eth0", "root"));
+    }
+
     @Override
     public void heal(int nodes) {
         for (int from = 0; from <= nodes; from++) {
