@@ -102,6 +102,7 @@ public final class BusyBench {
         System.out.println(cell + result);
         add(cell + PAUSE, "ms", result.pause());
         add(cell + TWO_COPIES, "ms", result.twoCopies());
+        if (result.replaced().isEmpty()) add(cell + "THE PRIMARY KEPT ITS ROLE", "", 1);
         result.replaced().ifPresent(millis -> add(cell + "another node commits after", "ms", millis));
         result.checkpointed().ifPresent(millis -> add(cell + "its checkpoint has ended after", "ms", millis));
         add(cell + (result.cloned() ? "back, BY A CLONE, after" : "back after"), "ms", result.back());

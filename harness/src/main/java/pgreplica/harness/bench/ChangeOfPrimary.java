@@ -29,6 +29,9 @@ final class ChangeOfPrimary implements AutoCloseable {
                    timeline_id = ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int
             from pg_control_checkpoint() where not pg_is_in_recovery()""";
 
+    /** A node that is down is started again after this time even if nobody commits without it. */
+    private static final Duration LONGEST_DOWN = Duration.ofSeconds(40);
+
     private final Cluster cluster;
     private final BusySite.Plan plan;
     private final Node former;
@@ -71,7 +74,7 @@ final class ChangeOfPrimary implements AutoCloseable {
                 writers.stream().mapToInt(writer -> writer.acknowledgedButMissingFrom(primary).size()).sum());
     }
 
-    /** Returns when the former primary has been started again, if it was down. */
+    /** Returns when the former primary runs again, and some node has committed since the event. */
     private void act(Case event) {
         switch (event) {
             case crash -> former.kill();
@@ -87,23 +90,22 @@ final class ChangeOfPrimary implements AutoCloseable {
         if (event == Case.switchover) return;
         if (event == Case.stop || event == Case.reboot) former.signalPostmaster("INT");
         Await.condition(former + " has ended", LIMIT, () -> former.life() == NodeStatus.Life.DOWN, former::describe);
-        if (!plan.needsBothNodes()) awaitRowAfter(System.nanoTime());
+        long ended = System.nanoTime();
+        if (!plan.needsBothNodes()) Await.comesTrue(LONGEST_DOWN, () -> rows().getLast().sentNanos() > ended);
         if (event == Case.lost) cluster.heal();
         limits.apply(former.start());
+        awaitRowAfter(ended);
     }
 
-    /** An operator whose call fails asks again. */
     private void switchOver() {
         var next = cluster.others(former).getFirst();
-        Await.condition("another node commits", LIMIT, () -> {
-            try {
-                next.sql("postgres", "select pg_replica.switchover('" + next + "');", LIMIT);
-                return true;
-            } catch (HarnessException failure) {
-                System.out.println(failure.getMessage());
-                return firstOfSuccessor().isPresent();
-            }
-        }, cluster::describe);
+        try {
+            next.sql("postgres", "select pg_replica.switchover('" + next + "')", LIMIT);
+        } catch (HarnessException failure) {
+            // The result tells whether the switchover went on all the same.
+            System.out.println(failure.getMessage());
+        }
+        awaitRowAfter(System.nanoTime());
     }
 
     /** Looks at the node that has committed last, and notes what has come true. */
@@ -112,7 +114,7 @@ final class ChangeOfPrimary implements AutoCloseable {
         if (acted) acts.join();
         if (!acted && firstOfSuccessor().isEmpty()) return false;
         var state = cluster.node(rows().getLast().node()).sql(PRIMARY_STATE).values();
-        if (state.isEmpty() || firstOfSuccessor().isEmpty() && !plan.needsBothNodes()) return false;
+        if (state.isEmpty()) return false;
         long now = System.nanoTime();
         boolean twoCopies = state.getFirst().getFirst().equals("t");
         if (!twoCopies) oneCopyUntil = now;
