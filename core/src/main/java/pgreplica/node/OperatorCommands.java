@@ -87,7 +87,7 @@ final class OperatorCommands {
     }
 
     private static void accept(Turn turn, long key, Waiting request) {
-        Requests.keep(turn, key, begun(turn, request));
+        Requests.keep(turn, key, begun(turn, key, request));
     }
 
     /**
@@ -103,7 +103,7 @@ final class OperatorCommands {
                     || request.asked() instanceof Request.PromoteCluster;
             long patience = turn.settings.electionTimeoutMillis() * (concernsOther ? 4L : 1L);
             boolean waited = turn.now - request.sinceMillis() >= patience;
-            var next = turn.raft.isLeader() ? begun(turn, request) : request.refused(doesNotLead(turn));
+            var next = turn.raft.isLeader() ? begun(turn, key, request) : request.refused(doesNotLead(turn));
             if (next.refusal().isPresent() && (waited || !turn.raft.isLeader()))
                 Requests.answer(turn, key, false, next.refusal().get());
             else Requests.keep(turn, key, next);
@@ -111,15 +111,19 @@ final class OperatorCommands {
     }
 
     /** The request as it stands after a try to begin it. */
-    private static Waiting begun(Turn turn, Waiting request) {
+    private static Waiting begun(Turn turn, long key, Waiting request) {
         if (FollowedCluster.isFollowed(turn) && needsPrimary(request.asked())) {
             String wayOn = request.asked() instanceof Request.Restart ? "restart its servers yourself, one at a time"
                     : "promote_cluster() gives it one";
             return request.refused(Optional.of("this cluster follows another one and has no primary; " + wayOn));
         }
         return switch (request.asked()) {
-            case Request.Failover _, Request.Switchover _ ->
-                request.refused(isPrimaryHere(turn, request) ? Optional.empty() : Switchover.begin(turn, request));
+            case Request.Failover _, Request.Switchover _ -> {
+                // The first steps of a handover already ask the stored requests whether a loss is allowed.
+                Requests.keep(turn, key, request.refused(Optional.empty()));
+                yield request
+                        .refused(isPrimaryHere(turn, request) ? Optional.empty() : Switchover.begin(turn, request));
+            }
             case Request.CanTakeOver _ ->
                 request.refused(isPrimaryHere(turn, request) ? Optional.empty() : Switchover.obstacle(turn, request));
             case Request.Restart restart -> request.refused(RollingRestart.begin(turn, restart));

@@ -66,6 +66,16 @@ class LastPositionTest {
         assertThat(cluster.open()).contains(N1);
     }
 
+    @Test
+    void aFailoverThatAllowsALossPromisesNoneInTheLog() {
+        standbysLag();
+        cluster.run(100);
+        cluster.give("n1", request(1, "failover", "allow_loss"));
+        cluster.run(20_000);
+        assertThat(cluster.open()).isNotEmpty().get().isNotEqualTo(N1);
+        assertThat(cluster.log).noneMatch(line -> line.contains("so that no commit is lost"));
+    }
+
     private static void isWaitedFor(SmallCluster cluster) {
         cluster.kill("n1");
         cluster.run(20_000);
