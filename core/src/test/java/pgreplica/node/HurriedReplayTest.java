@@ -5,7 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
 import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
 import pgreplica.node.message.SyncWish;
 
 /** With {@code quorum}, a standby gives up a pause, a report or a silent stream only if commits long wait for it. */
@@ -16,6 +18,11 @@ class HurriedReplayTest {
         cluster.run(8000);
         for (var node : standbys) cluster.member(node).stalled = true;
         cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + 100);
+    }
+
+    private void afterANetworkOutageOf(String node) {
+        cluster.run(100);
+        cluster.give("n1", new Event.PeerConnected(new NodeId(node)));
     }
 
     private boolean isHurried(String node) {
@@ -38,13 +45,22 @@ class HurriedReplayTest {
     @Test
     void aSilentStreamIsGivenUpIfCommitsWaitForIt() {
         commitWithout("n2", "n3");
+        afterANetworkOutageOf("n2");
         cluster.run(7000);
         assertThat(isHurried("n2")).isTrue();
     }
 
     @Test
+    void aStandbyWhoseDiskHangsKeepsItsQueries() {
+        commitWithout("n2", "n3");
+        cluster.run(9000);
+        assertThat(isHurried("n2")).isFalse();
+    }
+
+    @Test
     void aSilentStreamIsKeptIfCommitsGoOn() {
         commitWithout("n2");
+        afterANetworkOutageOf("n2");
         cluster.run(20_000);
         assertThat(isHurried("n2")).isFalse();
     }

@@ -94,7 +94,7 @@ public final class Quorum {
     }
 
     /** Whether the primary here has a WAL sender for the standby, on which some WAL was confirmed. */
-    static boolean hasStream(Turn turn, NodeId node) {
+    public static boolean hasStream(Turn turn, NodeId node) {
         return turn.peer(node).status()
                 .filter(said -> confirmed(turn, new Member(node, said.incarnation())).isAfter(Lsn.ZERO)).isPresent();
     }
