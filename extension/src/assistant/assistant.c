@@ -13,7 +13,6 @@
 #include "access/xlogrecovery.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
-#include "postmaster/bgwriter.h"
 #include "postmaster/interrupt.h"
 #include "storage/dsm.h"
 #include "storage/ipc.h"
@@ -45,10 +44,9 @@
 #define TURN_MS 5000
 #define TURN_UNTIL_READY_MS 200
 #define TURN_WHILE_STOPPING_MS 10
-#define CHECKPOINT_AGAIN_MS 60000
-#define CHECKPOINT_TURN_MS 20
 
-static PgrChild chores[] = {{pgr_resolver_loop}, {pgr_probe_loop}, {pgr_other_loop}, {pgr_login_trial_run}};
+static PgrChild chores[] = {
+	{pgr_resolver_loop}, {pgr_probe_loop}, {pgr_other_loop}, {pgr_login_trial_run}, {pgr_pace_sync_loop}};
 
 /* In the new child, where MyProcPid still names the assistant: drops everything of Postgres but our own mapping. */
 static void
@@ -78,6 +76,8 @@ tend_chores(void)
 			continue;
 		if (chore->run == pgr_login_trial_run && !pgr_login_trial_is_due(chore))
 			continue;
+		if (chore->run == pgr_pace_sync_loop && !pgr_pace_awaits_sync())
+			continue;
 		if (pgr_process_fork_again(chore))
 			run_chore(chore);
 		if (chore->pid <= 0)
@@ -92,25 +92,6 @@ collect_chores(int code, Datum argument)
 	for (size_t i = 0; PostmasterPid == 1 && i < lengthof(chores); i++)
 		if (chores[i].pid > 0 && kill(chores[i].pid, SIGKILL) == 0)
 			(void) waitpid(chores[i].pid, NULL, 0);
-}
-
-/*
- * A checkpoint is not waited for here: it may take long, and the settings file
- * must not wait with it.  It is done when pg_control names one that began
- * after it was asked for.
- */
-static struct
-{
-	bool under_way;
-	XLogRecPtr begins_after;
-	int64 asked_ms;
-} checkpoint;
-
-static void
-request_checkpoint(void *argument)
-{
-	/* Unlogged tables, too: the shutdown would write them while clients wait. */
-	RequestCheckpoint(CHECKPOINT_IMMEDIATE | CHECKPOINT_FORCE | CHECKPOINT_FLUSH_ALL);
 }
 
 static void
@@ -180,63 +161,6 @@ tend_flush(void)
 	pgr_worker_wake();
 }
 
-/* After pg_control a checkpoint still removes and creates files of WAL, which a shutdown would wait for. */
-static bool
-checkpointer_rests(void)
-{
-	return pgr_archiver_waiting_for(WAIT_EVENT_CHECKPOINTER_MAIN) != 0 ||
-		   pgr_archiver_waiting_for(WAIT_EVENT_CHECKPOINT_WRITE_DELAY) != 0;
-}
-
-/* A checkpoint that does not come is requested again.  Any that begins late enough will do. */
-static void
-tend_checkpoint(void)
-{
-	PgrTaskCell *cell = &pgr_assistant->checkpoint;
-	char detail[PGR_TASK_DETAIL_SIZE];
-	uint64 asked;
-	XLogRecPtr redo;
-	TimeLineID timeline;
-
-	SpinLockAcquire(&pgr_assistant->mutex);
-	asked = cell->asked != cell->answered ? cell->asked : 0;
-	SpinLockRelease(&pgr_assistant->mutex);
-	if (asked == 0)
-		return;
-	if (RecoveryInProgress())
-	{
-		pgr_assistant_answer(cell, asked, false, "the server is a standby");
-		return;
-	}
-	GetOldestRestartPoint(&redo, &timeline);
-	/* A failure from before the request does not count. */
-	if (pg_atomic_exchange_u32(&pgr_assistant->checkpoint_failed, 0) != 0 && checkpoint.under_way)
-	{
-		checkpoint.under_way = false;
-		pgr_assistant_answer(cell, asked, false, "see the checkpointer's error in this log");
-		return;
-	}
-	if (!checkpoint.under_way)
-		checkpoint.begins_after = GetFlushRecPtr(NULL);
-	if (!checkpoint.under_way || (pgr_now_ms() - checkpoint.asked_ms >= CHECKPOINT_AGAIN_MS &&
-								  redo < checkpoint.begins_after && checkpointer_rests()))
-	{
-		checkpoint.asked_ms = pgr_now_ms();
-		checkpoint.under_way = pgr_guarded(request_checkpoint, NULL, detail, sizeof(detail));
-		if (!checkpoint.under_way)
-		{
-			pgr_assistant_answer(cell, asked, false, detail);
-			return;
-		}
-	}
-	/* Under heavy writes the next checkpoint begins without a rest. */
-	checkpoint.under_way = redo < checkpoint.begins_after || (!checkpointer_rests() && GetRedoRecPtr() == redo);
-	if (checkpoint.under_way)
-		pgr_assistant_turn_within(CHECKPOINT_TURN_MS);
-	else
-		pgr_assistant_answer(cell, asked, true, "");
-}
-
 static void
 forget_assistant(int code, Datum argument)
 {
@@ -297,7 +221,7 @@ static const struct
 	{pgr_sync_write},
 	{tend_slots},
 	{pgr_slots_tend_copies, .at_start = pgr_slots_recall_copied},
-	{tend_checkpoint},
+	{pgr_checkpoint_tend},
 	{tend_chores},
 	{store_file},
 	{pgr_assistant_tend_wal_questions},

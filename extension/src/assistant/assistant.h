@@ -197,6 +197,12 @@ extern void pgr_replay_resume(void);	  /* paused_replay.c */
 extern void pgr_refused_files_look(void); /* refused_files.c */
 extern void pgr_refused_files_tend(void);
 extern void pgr_cleanup_command_tend(void); /* cleanup_command.c */
+extern void pgr_checkpoint_tend(void);		/* checkpoint.c */
+
+/* checkpoint_pace.c: a turn of the assistant during a checkpoint; whether that needs the child; and the child. */
+extern void pgr_pace_hurry(void);
+extern bool pgr_pace_awaits_sync(void);
+extern void pgr_pace_sync_loop(void);
 
 /* Copies the next slot in use, from *index on, and moves *index behind it; false: there is none.  May wait for a lock.
  */

@@ -78,7 +78,10 @@
 #if PG_VERSION_NUM >= 180000
 #define PgrCheckpointerNumber() (ProcGlobal->checkpointerProc)
 #define PgrCheckpointerPid() (PgrCheckpointerNumber() < 0 ? 0 : ProcGlobal->allProcs[PgrCheckpointerNumber()].pid)
+#define PgrCheckpointerLatch() \
+	(PgrCheckpointerNumber() < 0 ? NULL : &ProcGlobal->allProcs[PgrCheckpointerNumber()].procLatch)
 #else
+#define PgrCheckpointerLatch() (ProcGlobal->checkpointerLatch)
 #define PgrCheckpointerPid() (ProcGlobal->checkpointerLatch == NULL ? 0 : ProcGlobal->checkpointerLatch->owner_pid)
 #endif
 

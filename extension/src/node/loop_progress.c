@@ -2,7 +2,7 @@
  * node/loop_progress.c
  *		Tells the core that a checkpoint or a shutdown makes progress.
  *
- * PostgreSQL publishes nothing during an immediate checkpoint, so the kernel is asked.  CPU time
+ * PostgreSQL publishes nothing while a checkpoint syncs or runs at full speed, so the kernel is asked.  CPU time
  * alone would not do: the checkpointer also uses some while it polls for a process that is stuck.
  */
 #include "postgres.h"

@@ -249,6 +249,7 @@ void
 pgr_sync_warn(const char *laggard)
 {
 	ereport(LOG, (errmsg("pg_replica has written synchronous_standby_names, and %s does not use it yet", laggard),
-				  errhint("An error in the configuration files keeps the server from reading them, and a value on its "
-						  "command line wins over them.")));
+				  errhint("The checkpointer does not reload while it syncs files or runs at full speed, as for "
+						  "CHECKPOINT or a backup with a fast start. No process reloads configuration files that have "
+						  "an error. A value on the server's command line wins over them.")));
 }

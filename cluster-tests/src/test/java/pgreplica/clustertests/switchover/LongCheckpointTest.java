@@ -160,7 +160,7 @@ class LongCheckpointTest {
     /** Until that checkpoint has ended, pg_rewind and pgBackRest find the former timeline in pg_control. */
     @Test
     @Guards(P11)
-    void theCheckpointAfterAPromotionIsNotSpread() {
+    void theCheckpointAfterAPromotionIsHurried() {
         // The segment that a clone ends makes the WAL since the last checkpoint long.
         try (var cluster = Cluster.of(3).defaultSegments().cloned().set("shared_buffers", "128MB")
                 .set("checkpoint_timeout", "1h").start()) {
