@@ -49,6 +49,7 @@
 #include "state/mailbox.h"
 #include "state/node_table.h"
 #include "state/published_tables.h"
+#include "state/shutdown_record.h"
 #include "state/wake.h"
 #include "wal/standby_signal.h"
 #include "wal/timeline_history.h"
@@ -162,6 +163,7 @@ _PG_init(void)
 	pgr_replay_init();
 	pgr_stuck_replay_init();
 	pgr_former_limits_init();
+	pgr_shutdown_record_init();
 	pgr_recovery_target_init();
 	pgr_fence_init();
 	pgr_fence_statements_init();

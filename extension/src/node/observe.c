@@ -49,6 +49,7 @@
 #include "state/consent.h"
 #include "state/findings.h"
 #include "state/own_directory.h"
+#include "state/shutdown_record.h"
 
 #define FILE_INTERVAL_MS 1000
 #define CONTROL_INTERVAL_MS 100
@@ -222,6 +223,8 @@ look_at_history(PgrObservation *out)
 	}
 	out->parent_timeline = known.parent;
 	out->fork_lsn = known.fork;
+	if (known.parent != 0 && known.fork == pgr_shutdown_record_end())
+		out->flags |= PGR_FLAG_AFTER_SHUTDOWN;
 }
 
 /* The checkpointer holds this lock while it writes pg_control. */

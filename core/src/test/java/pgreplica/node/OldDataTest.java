@@ -339,7 +339,7 @@ class OldDataTest {
 
     private static Observation.Flags restoring(boolean archiveEnds) {
         return new Observation.Flags(false, false, false, false, false, false, false, false, true, false, false,
-                archiveEnds, false, false);
+                archiveEnds, false, false, false);
     }
 
     @Test

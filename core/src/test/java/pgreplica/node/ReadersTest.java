@@ -64,12 +64,13 @@ class ReadersTest {
                 .isEqualTo(cluster.member("n1").end);
     }
 
-    /** The promoted n2 waits 5 s for a standby before it commits alone. */
+    /** After a clean shutdown, the promoted n2 waits 5 s for a standby before it commits alone. */
     private static SmallCluster losePrimaryBesideAWitness() {
         var pair = new SmallCluster(3, _ -> 3, new SyncWish(SyncWish.Mode.QUORUM_AVAILABLE, 0));
         pair.inside("n3", turn -> turn.settings = SmallCluster.asWitness(turn.settings));
         pair.run(8000);
         pair.done.clear();
+        pair.member("n2").flags = FailedPredecessorTest.AFTER_SHUTDOWN;
         pair.kill("n1");
         pair.run(4000);
         assertThat(pair.member("n2").state.observed().isPrimary()).isTrue();

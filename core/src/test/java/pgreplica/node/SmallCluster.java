@@ -106,6 +106,7 @@ final class SmallCluster {
         /** Written by a primary and not flushed. */
         long unflushedBytes;
         boolean endProven = true;
+        boolean checkpointOnTimeline = true;
         /** Where the WAL begins that it still has. */
         Lsn oldest = Lsn.ZERO;
         boolean gateSticks;
@@ -138,7 +139,7 @@ final class SmallCluster {
             pristine = true;
             keepsData = true;
             flags = new Observation.Flags(false, false, false, false, false, false, false, false, false, false, true,
-                    false, false, false);
+                    false, false, false, false);
         }
 
         Observation observation() {
@@ -146,7 +147,8 @@ final class SmallCluster {
             return new Observation(phase, systemIdentifier, timeline, replayed, new Lsn(end.value() + halfRecordBytes),
                     endProven && phase != Phase.STARTING,
                     upstream.isPresent(), upstream.map(NodeId::name).orElse(""), parent, fork,
-                    true, pristine, flags, identity, List.of(), phase == Phase.PRIMARY ? receivers : List.of(), oldest,
+                    checkpointOnTimeline, pristine, flags, identity, List.of(),
+                    phase == Phase.PRIMARY ? receivers : List.of(), oldest,
                     failure);
         }
 

@@ -492,6 +492,7 @@ final class Postgres {
     void writeShutdownCheckpoint() {
         buffers.write(120);
         buffers.flush(data.wal);
+        data.wal.branch().shutdowns().add(data.wal.end());
         data.inProduction = false;
         look();
     }
@@ -518,7 +519,8 @@ final class Postgres {
     private Observation observe() {
         // Some of the simulated clients always commit without a quorum.
         var flags = new Flags(false, minimumRecoveryPending, host.storage.fsyncOff, data.unfinishedWork.isPresent(),
-                diskFails(), host.load.keepsSessionsOut, host.load.blocksLog, false, data.restored);
+                diskFails(), host.load.keepsSessionsOut, host.load.blocksLog, false, data.restored, false, false, false,
+                false, false, data.wal.forksAfterShutdown());
         if (phase == Phase.DOWN) {
             return new Observation(former.waits() ? Phase.STARTING : Phase.DOWN, 0, Timeline.NONE, Lsn.ZERO, Lsn.ZERO,
                     false, false, "",

@@ -10,6 +10,7 @@ import pgreplica.base.FrozenSet;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
+import pgreplica.cluster.Appointment;
 import pgreplica.cluster.SyncSet;
 import pgreplica.cluster.SyncSet.Member;
 import pgreplica.instance.Observation;
@@ -143,7 +144,8 @@ public final class Quorum {
             return Optional.of(new SyncSet(ready, Math.min(wanted, ready.size() - 1)));
         }
         int answering = keepingUp(turn, sync);
-        boolean shrink = available && isStarvedFor(turn, turn.settings.syncPatienceMillis());
+        boolean shrink = available && isStarvedFor(turn, turn.settings.syncPatienceMillis())
+                || needsFailedPredecessor(turn, sync) && isStarvedFor(turn, 0);
         if (sync.standbys() > wanted || shrink) return Optional.of(lowered(sync, own));
         // A member whose data is gone is dropped only while enough of the others answer.
         for (var member : sync.members()) {
@@ -156,6 +158,32 @@ public final class Quorum {
         }
         boolean grow = sync.standbys() < wanted && answering > sync.standbys();
         return grow ? Optional.of(sync.withStandbys(sync.standbys() + 1)) : Optional.empty();
+    }
+
+    /**
+     * With {@code quorum_available}: whether this primary has not served yet, and could have its quorum only with the
+     * node that it has replaced. Without a clean shutdown that node needs a recovery first, if it returns at all.
+     */
+    private static boolean needsFailedPredecessor(Turn turn, SyncSet sync) {
+        if (turn.settings.sync().mode() != SyncWish.Mode.QUORUM_AVAILABLE || turn.observed.flags().afterShutdown()
+                || turn.cluster.latest().filter(last -> last.fork().isEmpty()).isEmpty())
+            return false;
+        var former = turn.cluster.appointmentOf(turn.observed.parentTimeline()).map(Appointment::node);
+        if (former.isEmpty() || former.get().equals(turn.self())) return false;
+        int others = 0;
+        for (var member : sync.members()) {
+            long heard = turn.peer(member.node()).heardAtMillis();
+            boolean longGone = heard > 0 && turn.now - heard > turn.settings.syncPatienceMillis();
+            if (!longGone && !member.node().equals(turn.self()) && !member.node().equals(former.get())) others++;
+        }
+        return others < sync.standbys();
+    }
+
+    /** With {@code quorum_available}: whether commits are about to wait for fewer standbys, or for none. */
+    public static boolean isBeingLowered(Turn turn) {
+        var sync = turn.cluster.sync();
+        return sync.waits() ? needsFailedPredecessor(turn, sync)
+                : turn.settings.sync().mode() == SyncWish.Mode.QUORUM_AVAILABLE && !isInForce(turn, sync);
     }
 
     /** With nobody to wait for, the primary alone has all commits, and an election needs its report and no other. */

@@ -15,6 +15,7 @@ import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Names;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.Quorum;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.Directive;
@@ -69,6 +70,8 @@ public final class Standbys {
     private static void checkpoint(Turn turn) {
         boolean asked = turn.instructed.checkpointed().equals(turn.observed.timeline());
         if (turn.observed.checkpointOnTimeline() || asked) return;
+        // Commits wait for the checkpointer's reload, and a checkpoint that has come to its syncs would put that off.
+        if (Quorum.isBeingLowered(turn)) return;
         turn.instructed = turn.instructed.withCheckpoint(turn.observed.timeline());
         turn.act(new Action.Checkpoint());
     }
