@@ -223,22 +223,22 @@ knows_a_refusal_by_its_sqlstate(void)
 	static const struct
 	{
 		Server server;
-		PgrRefusal means;
+		PgrOutcome means;
 		const char *advice;
 	} cases[] = {
 		{{"28P01", "Passwort-Authentifizierung für Benutzer »replicator« fehlgeschlagen"},
-		 PGR_REFUSAL_DENIED,
+		 PGR_OUTCOME_REFUSED,
 		 "pg_replica.passfile"},
-		{{"28000", "kein pg_hba.conf-Eintrag für Host »h«"}, PGR_REFUSAL_DENIED, "pg_hba.conf"},
-		{{"42501", "keine Berechtigung für Datenbank »postgres«"}, PGR_REFUSAL_DENIED, "GRANT CONNECT"},
-		{{"42501", "does not admit", .file = "admission.c"}, PGR_REFUSAL_DENIED, "allow_other_replication"},
-		{{"53300", "tut mir leid, schon zu viele Verbindungen"}, PGR_REFUSAL_DENIED, "in use"},
+		{{"28000", "kein pg_hba.conf-Eintrag für Host »h«"}, PGR_OUTCOME_REFUSED, "pg_hba.conf"},
+		{{"42501", "keine Berechtigung für Datenbank »postgres«"}, PGR_OUTCOME_REFUSED, "GRANT CONNECT"},
+		{{"42501", "does not admit", .file = "admission.c"}, PGR_OUTCOME_REFUSED, "allow_other_replication"},
+		{{"53300", "tut mir leid, schon zu viele Verbindungen"}, PGR_OUTCOME_REFUSED, "in use"},
 		{{"55000", "Datenbank »postgres« akzeptiert gegenwärtig keine Verbindungen"},
-		 PGR_REFUSAL_DENIED,
+		 PGR_OUTCOME_REFUSED,
 		 "ALLOW_CONNECTIONS"},
-		{{"57P03", "das Datenbanksystem startet"}, PGR_REFUSAL_LOST, "startet"},
-		{{"57P03", "the database system is shutting down"}, PGR_REFUSAL_LOST, "shutting down"},
-		{{"55000", "\"n2\" does not admit \"pg_replica_rewind\"", .file = "admission.c"}, PGR_REFUSAL_LOST, "n2"}};
+		{{"57P03", "das Datenbanksystem startet"}, PGR_OUTCOME_NOT_NOW, "startet"},
+		{{"57P03", "the database system is shutting down"}, PGR_OUTCOME_NOT_NOW, "shutting down"},
+		{{"55000", "\"n2\" does not admit \"pg_replica_rewind\"", .file = "admission.c"}, PGR_OUTCOME_NOT_NOW, "n2"}};
 
 	for (size_t i = 0; i < lengthof(cases); i++)
 	{
@@ -247,7 +247,7 @@ knows_a_refusal_by_its_sqlstate(void)
 		pid_t server = start(&cases[i].server, conninfo, sizeof(conninfo));
 
 		CHECK_OR_SAY(!pgr_query_connect(&query, conninfo), " with %s", cases[i].server.sqlstate);
-		CHECK_OR_SAY(query.refusal == cases[i].means, ": %d with %s", query.refusal, cases[i].server.text);
+		CHECK_OR_SAY(query.outcome == cases[i].means, ": %d with %s", query.outcome, cases[i].server.text);
 		CHECK_OR_SAY(strcmp(query.sqlstate, cases[i].server.sqlstate) == 0, ": \"%s\"", query.sqlstate);
 		CHECK_OR_SAY(strstr(query.problem, cases[i].advice) != NULL, ": \"%s\"", query.problem);
 		end(server);
@@ -262,14 +262,15 @@ a_server_that_is_gone_or_silent_is_lost(void)
 	int64 began = pgr_now_ms();
 
 	end(start(&(Server){0}, conninfo, sizeof(conninfo)));
-	CHECK_OR_SAY(!pgr_query_connect(&query, conninfo) && query.refusal == PGR_REFUSAL_LOST, ": %s", query.problem);
+	CHECK_OR_SAY(!pgr_query_connect(&query, conninfo) && query.outcome == PGR_OUTCOME_NO_ANSWER, ": %s", query.problem);
 	CHECK_OR_SAY(pgr_now_ms() - began < LIMIT_MS, " at once");
 	CHECK_OR_SAY(silences == 0, ", and is not slow");
 	{
 		pid_t server = start(&(Server){.silent = true}, conninfo, sizeof(conninfo));
 
 		limit_ms = SHORT_LIMIT_MS;
-		CHECK_OR_SAY(!pgr_query_connect(&query, conninfo) && query.refusal == PGR_REFUSAL_LOST, ": %s", query.problem);
+		CHECK_OR_SAY(!pgr_query_connect(&query, conninfo) && query.outcome == PGR_OUTCOME_NO_ANSWER, ": %s",
+					 query.problem);
 		CHECK_OR_SAY(pgr_now_ms() - began < 10 * SHORT_LIMIT_MS, " in time");
 		CHECK_OR_SAY(silences == 1, ": %d", silences);
 		limit_ms = LIMIT_MS;
@@ -284,13 +285,13 @@ a_server_that_fails_before_the_login_is_not_lost(void)
 	static const struct
 	{
 		Server server;
-		PgrRefusal means;
-	} cases[] = {{{.raw = "N", .raw_length = 1}, PGR_REFUSAL_DENIED},
-				 {{.raw = "Ecould not fork new process for connection\n", .raw_length = 44}, PGR_REFUSAL_DENIED},
+		PgrOutcome means;
+	} cases[] = {{{.raw = "N", .raw_length = 1}, PGR_OUTCOME_REFUSED},
+				 {{.raw = "Ecould not fork new process for connection\n", .raw_length = 44}, PGR_OUTCOME_REFUSED},
 				 /* The alert "protocol version" of TLS. */
-				 {{.raw = "S\25\3\3\0\2\2\106", .raw_length = 8}, PGR_REFUSAL_DENIED},
+				 {{.raw = "S\25\3\3\0\2\2\106", .raw_length = 8}, PGR_OUTCOME_REFUSED},
 				 /* It dies during the handshake. */
-				 {{.raw = "S", .raw_length = 1}, PGR_REFUSAL_LOST}};
+				 {{.raw = "S", .raw_length = 1}, PGR_OUTCOME_NO_ANSWER}};
 
 	for (size_t i = 0; i < lengthof(cases); i++)
 	{
@@ -299,7 +300,7 @@ a_server_that_fails_before_the_login_is_not_lost(void)
 		pid_t server = start(&cases[i].server, conninfo, sizeof(conninfo));
 
 		strlcat(conninfo, " sslmode=require", sizeof(conninfo));
-		CHECK_OR_SAY(!pgr_query_connect(&query, conninfo) && query.refusal == cases[i].means, ": %s", query.problem);
+		CHECK_OR_SAY(!pgr_query_connect(&query, conninfo) && query.outcome == cases[i].means, ": %s", query.problem);
 		end(server);
 	}
 }

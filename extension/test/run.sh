@@ -77,11 +77,13 @@ build tool_test tool_test.c ../fuzz/host.c ../src/base/{program,files}.c \
     '-DSTALL_LIMIT_MS=({ extern int stall_limit_ms; stall_limit_ms; })'
 # If this test waited in vain, it would never end.
 timeout 60 "$work/tool_test" "$work"
-build query_test query_test.c ../src/remote/query.c
+build query_test query_test.c ../src/remote/query.c ../src/remote/outcome.c ../src/remote/libpq.c
 "$work/query_test"
+build outcome_test outcome_test.c ../src/remote/outcome.c
+"$work/outcome_test"
 build conninfo_test conninfo_test.c ../fuzz/host.c
 "$work/conninfo_test"
-build service_file_test service_file_test.c ../src/remote/service_file.c
+build service_file_test service_file_test.c ../src/remote/service_file.c ../src/remote/libpq.c
 "$work/service_file_test" "$work"
 build modes_test modes_test.c ../src/base/files.c
 "$work/modes_test" "$work"

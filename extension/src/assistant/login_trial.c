@@ -55,7 +55,7 @@ pgr_login_trial_run(void)
 			   strlcat(conninfo, " dbname=replication replication=true", sizeof(conninfo)) < sizeof(conninfo) &&
 			   pgr_query_connect(&query, conninfo);
 	pgr_query_close(&query);
-	if (port_only && (query.refusal == PGR_REFUSAL_DENIED || query.sqlstate[0] != '\0'))
+	if (port_only && query.outcome != PGR_OUTCOME_NO_ANSWER)
 		accepted = true;
 	pgr_text_make_ascii(query.problem);
 	/* 55000 comes from fence/admission.c after the authentication, and will not come from a primary. */

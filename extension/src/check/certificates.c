@@ -5,9 +5,9 @@
 #include "postgres.h"
 
 #include "check/subjects.h"
+#include "remote/libpq.h"
 
 #ifdef USE_OPENSSL
-#include <dlfcn.h>
 #include <openssl/ssl.h>
 
 #include "datatype/timestamp.h"
@@ -41,8 +41,7 @@ void
 pgr_report_certificates(PgrReport *to, const char *node, const PgrQuery *query)
 {
 #ifdef USE_OPENSSL
-	SSL *(*ssl_of)(void *connection, const char *library) = dlsym(RTLD_DEFAULT, "PQsslStruct");
-	SSL *ssl = ssl_of != NULL ? ssl_of(query->connection, "OpenSSL") : NULL;
+	SSL *ssl = pgr_libpq.ssl(query->connection, "OpenSSL");
 
 	if (ssl == NULL)
 		return;

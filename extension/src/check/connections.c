@@ -66,7 +66,7 @@ could_follow(const PgrQuery *query, bool connected)
 		return true;
 	if (!connected && query->sqlstate[0] == '\0')
 		return false;
-	return query->refusal != PGR_REFUSAL_DENIED || strcmp(query->sqlstate, "53300") == 0;
+	return !pgr_outcome_leaves_doubt(query->outcome) || strcmp(query->sqlstate, "53300") == 0;
 }
 
 /* Returns what that server says of itself; NULL: nothing. */
@@ -120,7 +120,7 @@ report_other_server(PgrReport *to, const PgrOtherServer *server, OtherNodes *nod
 		pgr_query_close(&query);
 	}
 	CHECK_FOR_INTERRUPTS();
-	if (query.refusal == PGR_REFUSAL_DENIED && strcmp(query.sqlstate, "53300") != 0)
+	if (pgr_outcome_leaves_doubt(query.outcome) && strcmp(query.sqlstate, "53300") != 0)
 		pgr_check_report(to, PGR_OTHER_CLUSTER, server->name, false, psprintf("%s %s", server->name, query.problem),
 						 "Repair this connection. This node could not connect to that server for streaming again.");
 }

@@ -11,6 +11,7 @@
 
 #include "remote/query.h"
 #include "runtime/shared_numbers.h"
+#include "runtime/shared_numbers.h"
 #include "settings/settings.h"
 #include "state/identity.h"
 

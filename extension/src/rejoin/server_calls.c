@@ -110,7 +110,8 @@ query_call(char **word, StringInfo reply)
 					  : pgr_query_ask(&query, word[1], IS("ASK") ? reply_with_row : write_piece, &(Rows){word, reply}))
 		return true;
 	resetStringInfo(reply);
-	return !(REPLY("%d", query.refusal) && REPLY("%s", query.problem));
+	return !(REPLY("%d", pgr_outcome_leaves_doubt(query.outcome) ? PGR_REFUSAL_DENIED : PGR_REFUSAL_LOST) &&
+			 REPLY("%s", query.problem));
 }
 
 static bool

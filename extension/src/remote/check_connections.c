@@ -53,7 +53,7 @@ pgr_check_try_replication(PgrQuery *query, int node)
 	if (pgr_query_connect(query, conninfo))
 		pgr_query_close(query);
 	else if (strcmp(query->sqlstate, "28000") != 0 && strcmp(query->sqlstate, "28P01") != 0)
-		query->refusal = PGR_REFUSAL_LOST;
+		query->outcome = PGR_OUTCOME_NOT_NOW;
 }
 
 bool
@@ -63,5 +63,5 @@ pgr_connections_are_accepted(PgrQuery *query, int node)
 		return false;
 	pgr_query_close(query);
 	pgr_check_try_replication(query, node);
-	return query->refusal != PGR_REFUSAL_DENIED;
+	return !pgr_outcome_leaves_doubt(query->outcome);
 }

@@ -443,7 +443,7 @@ pgr_other_loop(void)
 		seen.may_have_primary = seen.still_streams = false;
 		if (!look(&query, &seen))
 		{
-			seen.may_have_primary = seen.may_have_primary || query.refusal == PGR_REFUSAL_DENIED;
+			seen.may_have_primary = seen.may_have_primary || pgr_outcome_leaves_doubt(query.outcome);
 			take_problem(&seen, query.problem);
 			pgr_query_close(&query);
 		}

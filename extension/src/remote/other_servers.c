@@ -7,10 +7,9 @@
  */
 #include "postgres.h"
 
-#include <dlfcn.h>
-
 #include "base/text.h"
 #include "remote/conninfo.h"
+#include "remote/libpq.h"
 #include "remote/other_servers.h"
 
 /* A standby admits replication connections of this name only while it streams (fence/admission.c). */
@@ -39,11 +38,9 @@ take_entry(const char *list, int place, char *out, size_t size)
 bool
 pgr_other_server(int place, PgrOtherServer *server)
 {
-	PgrLibpqOption *(*parse)(const char *, char **) = dlsym(RTLD_DEFAULT, "PQconninfoParse");
-	void (*release)(PgrLibpqOption *) = dlsym(RTLD_DEFAULT, "PQconninfoFree");
 	char conninfo[PGR_CONNINFO_SIZE];
 	bool fits = pgr_conninfo_elsewhere(conninfo, sizeof(conninfo), pgr_other_cluster, "", "", NULL, "");
-	PgrLibpqOption *options = fits && parse != NULL ? parse(conninfo, NULL) : NULL;
+	PgrLibpqOption *options = fits && pgr_libpq_find() ? pgr_libpq.parse(conninfo, NULL) : NULL;
 	const char *hosts = value_of(options, "host"), *ports = value_of(options, "port");
 	bool exists = place == 0;
 
@@ -58,7 +55,7 @@ pgr_other_server(int place, PgrOtherServer *server)
 		snprintf(server->name, sizeof(server->name), "%s:%s", server->host, server->port);
 	}
 	if (options != NULL)
-		release(options);
+		pgr_libpq.free_options(options);
 	return exists;
 }
 
@@ -66,13 +63,11 @@ pgr_other_server(int place, PgrOtherServer *server)
 static bool
 can_be_parsed(const char *conninfo)
 {
-	PgrLibpqOption *(*parse)(const char *, char **) = dlsym(RTLD_DEFAULT, "PQconninfoParse");
-	void (*release)(PgrLibpqOption *) = dlsym(RTLD_DEFAULT, "PQconninfoFree");
-	PgrLibpqOption *options = parse != NULL ? parse(conninfo, NULL) : NULL;
+	PgrLibpqOption *options = pgr_libpq_find() ? pgr_libpq.parse(conninfo, NULL) : NULL;
 
 	if (options != NULL)
-		release(options);
-	return options != NULL || parse == NULL;
+		pgr_libpq.free_options(options);
+	return options != NULL || !pgr_libpq_find();
 }
 
 bool
@@ -82,7 +77,7 @@ pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, const char *dbn
 	char conninfo[PGR_CONNINFO_SIZE + 128];
 
 	/* A setting that cannot be used does not show that the other site is lost. */
-	*query = (PgrQuery){.is_over = query->is_over, .other_site = true, .refusal = PGR_REFUSAL_DENIED};
+	*query = (PgrQuery){.is_over = query->is_over, .other_site = true, .outcome = PGR_OUTCOME_UNKNOWN};
 	if (strstr(pgr_other_cluster, "://") != NULL)
 		return pgr_fail(query->problem, sizeof(query->problem),
 						"cannot be asked: write pg_replica.other_cluster as host=... port=..., not as a URI");
@@ -94,7 +89,6 @@ pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, const char *dbn
 		return pgr_fail(
 			query->problem, sizeof(query->problem),
 			"cannot be asked: write pg_replica.other_cluster as host=a,b,c port=..., with no space in a list");
-	*query = (PgrQuery){.is_over = query->is_over, .other_site = true};
 	strlcat(conninfo, dbname == NULL ? " dbname=replication replication=true" : "", sizeof(conninfo));
 	strlcat(conninfo, only_primary ? "" : " target_session_attrs=any", sizeof(conninfo));
 	return pgr_query_connect(query, conninfo);
@@ -124,11 +118,10 @@ pgr_other_connect_to_primary(PgrQuery *query, bool has_own_primary, bool *still_
 			return true;
 		if (doubt[0] != '\0')
 			continue;
-		if (query->refusal == PGR_REFUSAL_DENIED)
+		if (pgr_outcome_leaves_doubt(query->outcome))
 			snprintf(doubt, sizeof(doubt), "has a server at %s that %s", server.name, query->problem);
 		/* The standbys of a cluster that follows this one stream from the primary here. */
-		else if (!has_own_primary && strstr(query->problem, PGR_IS_READ_ONLY) != NULL &&
-				 other_server_streams(query, &server))
+		else if (!has_own_primary && query->outcome == PGR_OUTCOME_STANDBY && other_server_streams(query, &server))
 		{
 			*still_streams = true;
 			snprintf(doubt, sizeof(doubt),
@@ -139,6 +132,6 @@ pgr_other_connect_to_primary(PgrQuery *query, bool has_own_primary, bool *still_
 		else
 			strlcat(others, query->problem, sizeof(others));
 	}
-	query->refusal = doubt[0] != '\0' ? PGR_REFUSAL_DENIED : PGR_REFUSAL_LOST;
+	query->outcome = doubt[0] != '\0' ? PGR_OUTCOME_UNKNOWN : PGR_OUTCOME_NO_ANSWER;
 	return pgr_fail(query->problem, sizeof(query->problem), "%s", doubt[0] != '\0' ? doubt : others);
 }

@@ -26,7 +26,7 @@ extern bool pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, con
 							  const char *application_name, bool only_primary);
 
 /*
- * Connects to the primary.  If that fails, the query's refusal is PGR_REFUSAL_DENIED where the answers show that a
+ * Connects to the primary.  If that fails, the query's outcome is PGR_OUTCOME_UNKNOWN where the answers show that a
  * primary may run all the same.  "has_own_primary" says whether this node's cluster has one.  If it has none, a
  * standby there that streams is such an answer; that sets "still_streams", which may be NULL if it has one.
  */

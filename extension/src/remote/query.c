@@ -1,13 +1,9 @@
 /*
  * remote/query.c
  *		Questions to another node's Postgres, over libpq.
- *
- * The server's own libpqwalreceiver brings libpq into the process, so nothing
- * has to be linked or installed for it.
  */
 #include "postgres.h"
 
-#include <dlfcn.h>
 #include <locale.h>
 #include <poll.h>
 #include <sys/socket.h>
@@ -16,6 +12,7 @@
 #include "remote/query.h"
 #include "base/clock.h"
 #include "remote/conninfo.h"
+#include "remote/libpq.h"
 #include "remote/password.h"
 #include "settings/settings.h"
 
@@ -24,107 +21,10 @@
 #define ANSWER_LIMIT_MS (10 * 60 * 1000)
 #define COLUMNS_MAX 8
 
-/* Values of libpq-fe.h, which never change within libpq.so.5. */
-enum
-{
-	CONNECTION_IS_BAD = 1,
-	POLLING_FAILED = 0,
-	POLLING_READING = 1,
-	POLLING_WRITING = 2,
-	POLLING_OK = 3,
-	RESULT_COMMAND_OK = 1,
-	RESULT_TUPLES_OK = 2,
-	ERRORS_VERBOSE = 2
-};
-
-static struct
-{
-	void *(*start)(const char *conninfo);
-	int (*poll)(void *connection);
-	int (*status)(const void *connection);
-	int (*socket)(const void *connection);
-	char *(*error)(const void *connection);
-	int (*set_verbosity)(void *connection, int verbosity);
-	void *(*set_notice_processor)(void *connection, void (*)(void *, const char *), void *argument);
-	void (*finish)(void *connection);
-	int (*send)(void *connection, const char *query);
-	int (*consume)(void *connection);
-	int (*is_busy)(void *connection);
-	void *(*result)(void *connection);
-	int (*result_status)(const void *result);
-	char *(*result_field)(const void *result, int code);
-	int (*rows)(const void *result);
-	int (*columns)(const void *result);
-	char *(*value)(const void *result, int row, int column);
-	char *(*host)(const void *connection);
-	char *(*port)(const void *connection);
-	void (*clear)(void *result);
-} pq;
-
-static bool
-find_libpq(void)
-{
-	static const struct
-	{
-		void *at;
-		const char *name;
-	} functions[] = {{&pq.start, "PQconnectStart"},
-					 {&pq.poll, "PQconnectPoll"},
-					 {&pq.status, "PQstatus"},
-					 {&pq.socket, "PQsocket"},
-					 {&pq.error, "PQerrorMessage"},
-					 {&pq.set_verbosity, "PQsetErrorVerbosity"},
-					 {&pq.set_notice_processor, "PQsetNoticeProcessor"},
-					 {&pq.finish, "PQfinish"},
-					 {&pq.send, "PQsendQuery"},
-					 {&pq.consume, "PQconsumeInput"},
-					 {&pq.is_busy, "PQisBusy"},
-					 {&pq.result, "PQgetResult"},
-					 {&pq.result_status, "PQresultStatus"},
-					 {&pq.result_field, "PQresultErrorField"},
-					 {&pq.rows, "PQntuples"},
-					 {&pq.columns, "PQnfields"},
-					 {&pq.value, "PQgetvalue"},
-					 {&pq.host, "PQhost"},
-					 {&pq.port, "PQport"},
-					 {&pq.clear, "PQclear"}};
-
-	for (size_t i = 0; pq.clear == NULL && i < lengthof(functions); i++)
-	{
-		void *function = dlsym(RTLD_DEFAULT, functions[i].name);
-
-		if (function == NULL)
-			return false;
-		memcpy(functions[i].at, &function, sizeof(function));
-	}
-	return true;
-}
-
 /* Nothing that a server mentions besides is an answer. */
 static void
 ignore_notice(void *argument, const char *message)
 {
-}
-
-/*
- * "... failed: FATAL:  28P01: text", as libpq says it in full; the severity is in the server's language.  The last
- * attempt counts.  But by default libpq repeats a refused login without TLS, and a "hostssl" rule then hides the reason
- * behind 28000.  After 57P03 it goes to the next host instead.
- */
-static const char *
-find_sqlstate(const char *message, char *sqlstate)
-{
-	const char *text = NULL;
-
-	for (const char *at = strstr(message, ":  "); at != NULL; at = strstr(at + 1, ":  "))
-		if (strspn(at + 3, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") == 5 && at[8] == ':')
-		{
-			if (text != NULL && strncmp(at + 3, "28000", 5) == 0 && strcmp(sqlstate, "57P03") != 0)
-				break;
-			strlcpy(sqlstate, at + 3, 6);
-			text = at + 10;
-		}
-	return text;
 }
 
 static const char *
@@ -161,32 +61,6 @@ what_to_do(const PgrQuery *query, const char *text)
 	return "see what it says";
 }
 
-/*
- * A server that starts, stops or is no primary may be one later, or another one is.  55000 is also PostgreSQL's code
- * for a database that allows no connections, so the error's source file tells them apart.
- */
-static bool
-is_lost(const char *sqlstate, const char *text)
-{
-	return strncmp(sqlstate, "57P0", 4) == 0 ||
-		   (strcmp(sqlstate, "55000") == 0 && strstr(text, ", admission.c:") != NULL);
-}
-
-/* Whether libpq itself has refused the server. It has no SQLSTATE for that, but its words are English here. */
-static bool
-is_denied_by_client(const char *text)
-{
-	static const char *const subjects[] = {"password",		 "certificate", "SSL was required", "does not support",
-										   "authentication", "GSSAPI",		"channel binding",	"definition of service",
-										   "invalid ",		 "private key", "could not fork",	"error response"};
-
-	for (size_t i = 0; i < lengthof(subjects); i++)
-		if (strstr(text, subjects[i]) != NULL)
-			return true;
-	/* OpenSSL reports a connection that was cut as an error of its own, too. */
-	return strstr(text, "SSL error") != NULL && strstr(text, "unexpected eof") == NULL;
-}
-
 /* When TLS fails on this side, libpq tries again without it.  The server's refusal of that attempt is not the cause. */
 static bool
 follows_tls_error(const char *message, const char *refusal)
@@ -200,21 +74,20 @@ follows_tls_error(const char *message, const char *refusal)
 static bool
 refused(PgrQuery *query, const char *message)
 {
-	const char *text = find_sqlstate(message, query->sqlstate);
+	const char *text = pgr_outcome_sqlstate(message, query->sqlstate);
 	int length;
 
+	query->outcome = pgr_outcome_of_login(message);
 	if (text == NULL)
 	{
 		const char *flaw = strstr(message, "no password supplied") != NULL ? pgr_password_file_flaw() : NULL;
 
-		query->refusal = is_denied_by_client(message) ? PGR_REFUSAL_DENIED : PGR_REFUSAL_LOST;
 		if (flaw != NULL)
 			return pgr_fail(query->problem, sizeof(query->problem), "asks for a password, but %s", flaw);
 		return pgr_fail(query->problem, sizeof(query->problem), "cannot be reached: %s", message);
 	}
 	length = strcspn(text, "\n");
-	query->refusal = is_lost(query->sqlstate, text) ? PGR_REFUSAL_LOST : PGR_REFUSAL_DENIED;
-	if (query->refusal == PGR_REFUSAL_LOST)
+	if (query->outcome != PGR_OUTCOME_REFUSED)
 		snprintf(query->problem, sizeof(query->problem), "cannot be used now: %.*s", length, text);
 	else if (strcmp(query->sqlstate, "28000") == 0 && follows_tls_error(message, text))
 		snprintf(query->problem, sizeof(query->problem), "cannot be reached with TLS: %s", message);
@@ -230,7 +103,7 @@ wait_for(PgrQuery *query, short events, int64 until)
 {
 	while (pgr_now_ms() < until && !(query->is_over != NULL && query->is_over()))
 	{
-		struct pollfd poller = {pq.socket(query->connection), events, 0};
+		struct pollfd poller = {pgr_libpq.socket(query->connection), events, 0};
 
 		if (poll(&poller, 1, STEP_MS) > 0)
 			return true;
@@ -245,42 +118,60 @@ wait_for(PgrQuery *query, short events, int64 until)
 static bool
 finish_connecting(PgrQuery *query)
 {
-	int state = POLLING_WRITING;
+	int state = PGR_POLLING_WRITING;
 	int socket = -1;
 	int64 until = 0;
 
-	while (state != POLLING_OK && state != POLLING_FAILED)
+	while (state != PGR_POLLING_OK && state != PGR_POLLING_FAILED)
 	{
-		if (pq.socket(query->connection) != socket || until == 0)
+		if (pgr_libpq.socket(query->connection) != socket || until == 0)
 		{
-			socket = pq.socket(query->connection);
+			socket = pgr_libpq.socket(query->connection);
 			until = pgr_now_ms() + pgr_conninfo_limit_ms();
 		}
-		if (!wait_for(query, state == POLLING_READING ? POLLIN : POLLOUT, until))
+		if (!wait_for(query, state == PGR_POLLING_READING ? POLLIN : POLLOUT, until))
 		{
 			if (query->is_over != NULL && query->is_over())
 				return false;
-			if (state == POLLING_READING)
+			if (state == PGR_POLLING_READING)
 				pgr_conninfo_limit_was_short();
 			(void) shutdown(socket, SHUT_RDWR);
 			until = pgr_now_ms() + pgr_conninfo_limit_ms();
 		}
-		state = pq.poll(query->connection);
+		state = pgr_libpq.poll(query->connection);
 	}
-	return state == POLLING_OK;
+	return state == PGR_POLLING_OK;
+}
+
+static bool
+reports_on(const PgrQuery *query, const char *parameter)
+{
+	const char *value = pgr_libpq.parameter(query->connection, parameter);
+
+	return value != NULL && strcmp(value, "on") == 0;
+}
+
+/* As libpq judges it for target_session_attrs. */
+static bool
+is_read_only(const PgrQuery *query)
+{
+	return reports_on(query, "in_hot_standby") || reports_on(query, "default_transaction_read_only");
 }
 
 static bool
 connect_in_english(PgrQuery *query, const char *conninfo)
 {
-	query->connection = pq.start(conninfo);
+	query->connection = pgr_libpq.start(conninfo);
 	if (query->connection == NULL)
 		return pgr_fail(query->problem, sizeof(query->problem), "cannot be asked: out of memory");
-	(void) pq.set_verbosity(query->connection, ERRORS_VERBOSE);
-	(void) pq.set_notice_processor(query->connection, ignore_notice, NULL);
-	if (pq.status(query->connection) != CONNECTION_IS_BAD && finish_connecting(query))
+	(void) pgr_libpq.set_verbosity(query->connection, PGR_ERRORS_VERBOSE);
+	(void) pgr_libpq.set_notice_processor(query->connection, ignore_notice, NULL);
+	if (pgr_libpq.status(query->connection) != PGR_CONNECTION_IS_BAD && finish_connecting(query))
+	{
+		query->outcome = is_read_only(query) ? PGR_OUTCOME_STANDBY : PGR_OUTCOME_PRIMARY;
 		return true;
-	(void) refused(query, pq.error(query->connection));
+	}
+	(void) refused(query, pgr_libpq.error(query->connection));
 	pgr_query_close(query);
 	return false;
 }
@@ -298,7 +189,7 @@ connect_with_other_password(PgrQuery *query, const char *conninfo)
 	snprintf(server, sizeof(server), "%s password=%s", conninfo, other);
 	query->sqlstate[0] = '\0';
 	connected = connect_in_english(query, server);
-	if (connected || strstr(query->problem, PGR_IS_READ_ONLY) != NULL)
+	if (connected || query->outcome == PGR_OUTCOME_STANDBY)
 		(void) pgr_password_write(other);
 	return connected;
 }
@@ -310,9 +201,9 @@ pgr_query_connect(PgrQuery *query, const char *conninfo)
 	bool connected;
 
 	query->connection = NULL;
-	query->refusal = PGR_REFUSAL_LOST;
+	query->outcome = PGR_OUTCOME_NO_ANSWER;
 	query->sqlstate[0] = query->problem[0] = '\0';
-	if (!find_libpq())
+	if (!pgr_libpq_find())
 		return pgr_fail(query->problem, sizeof(query->problem),
 						"cannot be asked: libpqwalreceiver has not brought libpq along");
 	strlcpy(language, setlocale(LC_MESSAGES, NULL), sizeof(language));
@@ -322,8 +213,6 @@ pgr_query_connect(PgrQuery *query, const char *conninfo)
 		connected = query->other_site ? connect_with_other_password(query, conninfo)
 									  : pgr_password_exchange() && connect_in_english(query, conninfo);
 	(void) setlocale(LC_MESSAGES, language);
-	if (connected)
-		query->refusal = PGR_REFUSAL_NONE;
 	return connected;
 }
 
@@ -331,28 +220,28 @@ void
 pgr_query_close(PgrQuery *query)
 {
 	if (query->connection != NULL)
-		pq.finish(query->connection);
+		pgr_libpq.finish(query->connection);
 	query->connection = NULL;
 }
 
 void
 pgr_query_server(const PgrQuery *query, char *host, size_t host_size, char *port, size_t port_size)
 {
-	strlcpy(host, pq.host(query->connection), host_size);
-	strlcpy(port, pq.port(query->connection), port_size);
+	strlcpy(host, pgr_libpq.host(query->connection), host_size);
+	strlcpy(port, pgr_libpq.port(query->connection), port_size);
 }
 
 static void
 take_rows(const void *result, PgrRow row, void *argument)
 {
-	int columns = Min(pq.columns(result), COLUMNS_MAX);
+	int columns = Min(pgr_libpq.columns(result), COLUMNS_MAX);
 
-	for (int i = 0; row != NULL && i < pq.rows(result); i++)
+	for (int i = 0; row != NULL && i < pgr_libpq.rows(result); i++)
 	{
 		char *values[COLUMNS_MAX];
 
 		for (int column = 0; column < columns; column++)
-			values[column] = pq.value(result, i, column);
+			values[column] = pgr_libpq.value(result, i, column);
 		row(values, argument);
 	}
 }
@@ -361,44 +250,44 @@ take_rows(const void *result, PgrRow row, void *argument)
 static bool
 take_result(PgrQuery *query, const void *result, PgrRow row, void *argument)
 {
-	int status = pq.result_status(result);
-	const char *sqlstate = pq.result_field(result, 'C');
-	const char *text = pq.result_field(result, 'M');
+	int status = pgr_libpq.result_status(result);
+	const char *sqlstate = pgr_libpq.result_field(result, 'C');
+	const char *text = pgr_libpq.result_field(result, 'M');
 
-	if (status == RESULT_TUPLES_OK)
+	if (status == PGR_RESULT_TUPLES_OK)
 		take_rows(result, row, argument);
-	if (status == RESULT_TUPLES_OK || status == RESULT_COMMAND_OK)
+	if (status == PGR_RESULT_TUPLES_OK || status == PGR_RESULT_COMMAND_OK)
 		return true;
 	strlcpy(query->sqlstate, sqlstate != NULL ? sqlstate : "", sizeof(query->sqlstate));
-	query->refusal = sqlstate == NULL || is_lost(sqlstate, "") ? PGR_REFUSAL_LOST : PGR_REFUSAL_DENIED;
+	query->outcome = sqlstate == NULL ? PGR_OUTCOME_NO_ANSWER : pgr_outcome_of_error(sqlstate, "");
 	return pgr_fail(query->problem, sizeof(query->problem), "says: %s",
-					text != NULL ? text : pq.error(query->connection));
+					text != NULL ? text : pgr_libpq.error(query->connection));
 }
 
 bool
 pgr_query_ask(PgrQuery *query, const char *sql, PgrRow row, void *argument)
 {
-	bool good = pq.send(query->connection, sql) == 1;
+	bool good = pgr_libpq.send(query->connection, sql) == 1;
 
 	while (good)
 	{
 		void *result;
 
-		if (pq.is_busy(query->connection))
+		if (pgr_libpq.is_busy(query->connection))
 		{
-			good = wait_for(query, POLLIN, pgr_now_ms() + ANSWER_LIMIT_MS) && pq.consume(query->connection);
+			good = wait_for(query, POLLIN, pgr_now_ms() + ANSWER_LIMIT_MS) && pgr_libpq.consume(query->connection);
 			continue;
 		}
-		result = pq.result(query->connection);
+		result = pgr_libpq.result(query->connection);
 		if (result == NULL)
 			return true;
 		good = take_result(query, result, row, argument);
-		pq.clear(result);
+		pgr_libpq.clear(result);
 		if (!good)
 			return false;
 	}
-	query->refusal = PGR_REFUSAL_LOST;
-	return pgr_fail(query->problem, sizeof(query->problem), "does not answer: %s", pq.error(query->connection));
+	query->outcome = PGR_OUTCOME_NO_ANSWER;
+	return pgr_fail(query->problem, sizeof(query->problem), "does not answer: %s", pgr_libpq.error(query->connection));
 }
 
 void

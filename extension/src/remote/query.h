@@ -8,22 +8,7 @@
 #ifndef PGR_QUERY_H
 #define PGR_QUERY_H
 
-#include "runtime/shared_numbers.h"
-
-/* PQconninfoOption of libpq-fe.h, which never changes within libpq.so.5. */
-typedef struct PgrLibpqOption
-{
-	char *keyword;
-	char *variable;
-	char *compiled;
-	char *value;
-	char *label;
-	char *display; /* "*": a password */
-	int size;
-} PgrLibpqOption;
-
-/* libpq's words for a server that has accepted the login, and is no primary. */
-#define PGR_IS_READ_ONLY "session is read-only"
+#include "remote/outcome.h"
 
 typedef struct PgrQuery
 {
@@ -31,8 +16,8 @@ typedef struct PgrQuery
 	bool (*is_over)(void); /* nobody waits for the answer any more; may be NULL */
 	bool keeps_password;   /* it is not the nodes' own: no other is tried */
 	bool other_site;	   /* the server is of the cluster that pg_replica.other_cluster names */
-	PgrRefusal refusal;	   /* result of a failure */
-	char sqlstate[6];	   /* the same; empty if the server did not say one */
+	PgrOutcome outcome;	   /* of the login, or of the last question that failed */
+	char sqlstate[6];	   /* of a failure; empty if the server did not say one */
 	char problem[512];	   /* the same, to be read behind the node's name, with what to do about it */
 } PgrQuery;
 

@@ -8,14 +8,13 @@
 #include "postgres.h"
 
 #include <ctype.h>
-#include <dlfcn.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include "lib/stringinfo.h"
 
 #include "base/text.h"
-#include "remote/query.h"
+#include "remote/libpq.h"
 #include "remote/service_file.h"
 
 #define SERVICE "pg_replica"
@@ -71,36 +70,33 @@ append_quoted(StringInfo argument, const Option *option)
 /* A connection has one service, so ours takes over the lines of the operator's.  The first line for a keyword counts.
  */
 static bool
-copy_service(void (*release)(Option *))
+copy_service(void)
 {
-	Option *(*defaults)(void) = dlsym(RTLD_DEFAULT, "PQconndefaults");
-	Option *options = getenv("PGSERVICE") != NULL ? defaults() : NULL;
+	Option *options = getenv("PGSERVICE") != NULL ? pgr_libpq.defaults() : NULL;
 	bool good = true;
 
 	for (Option *it = options; good && it != NULL && it->keyword != NULL; it++)
 		if (it->value != NULL && !is_about_service(it) &&
 			(it->compiled == NULL || strcmp(it->value, it->compiled) != 0))
 			good = write_line(it);
-	release(options);
+	pgr_libpq.free_options(options);
 	return good;
 }
 
 static const char *
 move_passwords(char **word)
 {
-	Option *(*parse)(const char *, char **) = dlsym(RTLD_DEFAULT, "PQconninfoParse");
-	void (*release)(Option *) = dlsym(RTLD_DEFAULT, "PQconninfoFree");
 	const char *conninfo = strchr(*word, '=') + 1;
-	Option *options = parse != NULL ? parse(conninfo, NULL) : NULL;
+	Option *options = pgr_libpq_find() ? pgr_libpq.parse(conninfo, NULL) : NULL;
 	StringInfoData argument;
 	bool good;
 
 	if (options == NULL)
 		return "libpq cannot parse pg_replica.conninfo_options or pg_replica.other_cluster";
 	if (!has_password(options))
-		return release(options), NULL;
+		return pgr_libpq.free_options(options), NULL;
 	if ((file = memfd_create(SERVICE, 0)) < 0)
-		return release(options), strerror(errno);
+		return pgr_libpq.free_options(options), strerror(errno);
 
 	initStringInfo(&argument);
 	appendStringInfo(&argument, "%.*sservice=" SERVICE, (int) (conninfo - *word), *word);
@@ -114,9 +110,9 @@ move_passwords(char **word)
 		else if (it->value != NULL)
 			append_quoted(&argument, it);
 	}
-	release(options);
+	pgr_libpq.free_options(options);
 	*word = argument.data;
-	if (!good || !copy_service(release) || setenv("PGSERVICEFILE", pgr_sprintf("/proc/self/fd/%d", file), 1) != 0)
+	if (!good || !copy_service() || setenv("PGSERVICEFILE", pgr_sprintf("/proc/self/fd/%d", file), 1) != 0)
 		return "a password in pg_replica.conninfo_options or pg_replica.other_cluster must be one line of at "
 			   "most 960 bytes, with no blank at its end";
 	return NULL;

@@ -1,0 +1,34 @@
+/*
+ * remote/outcome.h
+ *		What became of a login to another server, or of a question to it.
+ */
+#ifndef PGR_OUTCOME_H
+#define PGR_OUTCOME_H
+
+typedef enum PgrOutcome
+{
+	PGR_OUTCOME_UNKNOWN,  /* nothing was learnt of the server, as when a setting here cannot be used */
+	PGR_OUTCOME_PRIMARY,  /* it has accepted the login, and accepts writes */
+	PGR_OUTCOME_STANDBY,  /* it has accepted the login, and accepts no writes */
+	PGR_OUTCOME_REFUSED,  /* it runs, and it or libpq has refused: an operator must act */
+	PGR_OUTCOME_NOT_NOW,  /* it says that it starts or stops, or is not the primary that this connection needs */
+	PGR_OUTCOME_NO_ANSWER /* it is down, hangs or cannot be reached */
+} PgrOutcome;
+
+/* Whether a failure leaves open that the server is a primary that works.  Waiting does not mend it. */
+static inline bool
+pgr_outcome_leaves_doubt(PgrOutcome outcome)
+{
+	return outcome == PGR_OUTCOME_REFUSED || outcome == PGR_OUTCOME_UNKNOWN;
+}
+
+/* Finds the server's SQLSTATE in libpq's verbose message.  Returns the text behind it, or NULL. */
+extern const char *pgr_outcome_sqlstate(const char *message, char sqlstate[6]);
+
+/* Of an error that the server has sent. */
+extern PgrOutcome pgr_outcome_of_error(const char *sqlstate, const char *text);
+
+/* Of a login that has failed with this verbose, English message. */
+extern PgrOutcome pgr_outcome_of_login(const char *message);
+
+#endif /* PGR_OUTCOME_H */
