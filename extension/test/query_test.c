@@ -128,6 +128,7 @@ typedef struct Server
 	const char *file; /* of the source code that refuses, or NULL: one of PostgreSQL */
 	const char *raw;  /* its answer to the request for TLS, and what follows it; or NULL */
 	size_t raw_length;
+	bool standby;
 } Server;
 
 static void
@@ -138,6 +139,8 @@ serve(int client, const Server *server)
 	if (server->raw != NULL)
 	{
 		(void) read(client, query, sizeof(query));
+		if (server->raw_length == 0)
+			_exit(0);
 		(void) write(client, server->raw, 1);
 		if (server->raw[0] == 'S')
 			(void) read(client, query, sizeof(query));
@@ -155,6 +158,11 @@ serve(int client, const Server *server)
 		_exit(0);
 	}
 	TELL(client, 'R', "\0\0\0\0");
+	if (server->standby)
+	{
+		TELL(client, 'S', "in_hot_standby\0on\0");
+		TELL(client, 'S', "default_transaction_read_only\0off\0");
+	}
 	tell_failure(client, 'N', "01000", "Datenbank »postgres« hat keine tatsächliche Sortierfolgenversion", NULL);
 	TELL(client, 'Z', "I");
 	if (read(client, query, sizeof(query)) <= 0)
@@ -290,8 +298,10 @@ a_server_that_fails_before_the_login_is_not_lost(void)
 				 {{.raw = "Ecould not fork new process for connection\n", .raw_length = 44}, PGR_OUTCOME_REFUSED},
 				 /* The alert "protocol version" of TLS. */
 				 {{.raw = "S\25\3\3\0\2\2\106", .raw_length = 8}, PGR_OUTCOME_REFUSED},
-				 /* It dies during the handshake. */
-				 {{.raw = "S", .raw_length = 1}, PGR_OUTCOME_NO_ANSWER}};
+				 /* It ends the connection during the handshake, which a server that runs may do as well. */
+				 {{.raw = "S", .raw_length = 1}, PGR_OUTCOME_REFUSED},
+				 /* A proxy without a server behind it. */
+				 {{.raw = "", .raw_length = 0}, PGR_OUTCOME_NO_ANSWER}};
 
 	for (size_t i = 0; i < lengthof(cases); i++)
 	{
@@ -301,6 +311,35 @@ a_server_that_fails_before_the_login_is_not_lost(void)
 
 		strlcat(conninfo, " sslmode=require", sizeof(conninfo));
 		CHECK_OR_SAY(!pgr_query_connect(&query, conninfo) && query.outcome == cases[i].means, ": %s", query.problem);
+		end(server);
+	}
+}
+
+static void
+only_what_was_tried_is_known(void)
+{
+	static const struct
+	{
+		const char *options;
+		PgrOutcome means;
+	} cases[] = {{"", PGR_OUTCOME_STANDBY},
+				 {" target_session_attrs=read-write", PGR_OUTCOME_STANDBY},
+				 {" sslmode=require,", PGR_OUTCOME_UNKNOWN},
+				 {" require", PGR_OUTCOME_UNKNOWN},
+				 {" port=1,2", PGR_OUTCOME_UNKNOWN},
+				 {" hostaddr='' host=/no/such/directory", PGR_OUTCOME_NO_ANSWER}};
+
+	for (size_t i = 0; i < lengthof(cases); i++)
+	{
+		char conninfo[256];
+		PgrQuery query = {0};
+		pid_t server = start(&(Server){.standby = true}, conninfo, sizeof(conninfo));
+
+		strlcat(conninfo, cases[i].options, sizeof(conninfo));
+		(void) pgr_query_connect(&query, conninfo);
+		CHECK_OR_SAY(query.outcome == cases[i].means, ": %d with%s: %s", query.outcome, cases[i].options,
+					 query.problem);
+		pgr_query_close(&query);
 		end(server);
 	}
 }
@@ -341,6 +380,7 @@ main(int argc, char **argv)
 	knows_a_refusal_by_its_sqlstate();
 	a_server_that_is_gone_or_silent_is_lost();
 	a_server_that_fails_before_the_login_is_not_lost();
+	only_what_was_tried_is_known();
 	takes_rows_and_nothing_else();
 	return verdict("query_test");
 }

@@ -40,31 +40,41 @@ pgr_outcome_of_error(const char *sqlstate, const char *text)
 	return passes ? PGR_OUTCOME_NOT_NOW : PGR_OUTCOME_REFUSED;
 }
 
-/* Whether libpq itself has refused the server. It has no SQLSTATE for that, but its words are English here. */
+/*
+ * libpq does not wait if a name does not resolve, or if connect() fails at once, so only its words tell these from a
+ * mistake here.  A lost site may take its name servers along.
+ */
 static bool
-is_denied_by_client(const char *text)
+found_no_way(const char *message)
 {
-	static const char *const subjects[] = {"password",		 "certificate", "SSL was required", "does not support",
-										   "authentication", "GSSAPI",		"channel binding",	"definition of service",
-										   "invalid ",		 "private key", "could not fork",	"error response"};
+	return strstr(message, "could not translate host name") != NULL || strstr(message, "Is the server running") != NULL;
+}
 
-	for (size_t i = 0; i < lengthof(subjects); i++)
-		if (strstr(text, subjects[i]) != NULL)
-			return true;
-	/* OpenSSL reports a connection that was cut as an error of its own, too. */
-	return strstr(text, "SSL error") != NULL && strstr(text, "unexpected eof") == NULL;
+static PgrOutcome
+outcome_without_error(const char *message, PgrHeard heard)
+{
+	switch (heard)
+	{
+		case PGR_HEARD_READ_ONLY:
+			return PGR_OUTCOME_STANDBY;
+		case PGR_HEARD_BYTES:
+			return PGR_OUTCOME_REFUSED;
+		case PGR_HEARD_SILENCE:
+			return PGR_OUTCOME_NO_ANSWER;
+		case PGR_HEARD_UNTRIED:
+			break;
+	}
+	return found_no_way(message) ? PGR_OUTCOME_NO_ANSWER : PGR_OUTCOME_UNKNOWN;
 }
 
 PgrOutcome
-pgr_outcome_of_login(const char *message)
+pgr_outcome_of_login(const char *message, PgrHeard heard)
 {
 	char sqlstate[6] = "";
 	const char *text = pgr_outcome_sqlstate(message, sqlstate);
-	PgrOutcome last = text != NULL					 ? pgr_outcome_of_error(sqlstate, text)
-					  : is_denied_by_client(message) ? PGR_OUTCOME_REFUSED
-													 : PGR_OUTCOME_NO_ANSWER;
+	PgrOutcome last = text != NULL ? pgr_outcome_of_error(sqlstate, text) : outcome_without_error(message, heard);
 
-	/* In search of a primary, libpq goes on to the next address after a standby. */
+	/* In search of a primary, libpq goes on to the next address after a standby, and only its words remember that. */
 	return !pgr_outcome_leaves_doubt(last) && strstr(message, "session is read-only") != NULL ? PGR_OUTCOME_STANDBY
 																							  : last;
 }

@@ -72,12 +72,12 @@ follows_tls_error(const char *message, const char *refusal)
 }
 
 static bool
-refused(PgrQuery *query, const char *message)
+refused(PgrQuery *query, const char *message, PgrHeard heard)
 {
 	const char *text = pgr_outcome_sqlstate(message, query->sqlstate);
 	int length;
 
-	query->outcome = pgr_outcome_of_login(message);
+	query->outcome = pgr_outcome_of_login(message, heard);
 	if (text == NULL)
 	{
 		const char *flaw = strstr(message, "no password supplied") != NULL ? pgr_password_file_flaw() : NULL;
@@ -97,8 +97,8 @@ refused(PgrQuery *query, const char *message)
 	return false;
 }
 
-/* False when the time is over, or nobody waits any more. */
-static bool
+/* Returns what has happened on the socket; 0 when the time is over, or nobody waits any more. */
+static short
 wait_for(PgrQuery *query, short events, int64 until)
 {
 	while (pgr_now_ms() < until && !(query->is_over != NULL && query->is_over()))
@@ -106,9 +106,41 @@ wait_for(PgrQuery *query, short events, int64 until)
 		struct pollfd poller = {pgr_libpq.socket(query->connection), events, 0};
 
 		if (poll(&poller, 1, STEP_MS) > 0)
-			return true;
+			return poller.revents;
 	}
-	return false;
+	return 0;
+}
+
+/* What was heard, and from which of the addresses that libpq goes through. */
+typedef struct Hearing
+{
+	PgrHeard heard;
+	char address[PGR_HOST_SIZE + 96];
+} Hearing;
+
+/* Forgets what was heard if libpq has gone on to another address. */
+static void
+follow_address(const PgrQuery *query, Hearing *hearing)
+{
+	char address[sizeof(hearing->address)];
+
+	snprintf(address, sizeof(address), "%s %s %s", pgr_libpq.address(query->connection),
+			 pgr_libpq.port(query->connection), pgr_libpq.host(query->connection));
+	if (strcmp(address, hearing->address) != 0)
+		hearing->heard = PGR_HEARD_UNTRIED;
+	strlcpy(hearing->address, address, sizeof(hearing->address));
+}
+
+/* Before libpq takes what has come.  recv() would clear the error of a connect(), so it is called only for input. */
+static void
+hear(Hearing *hearing, int socket, short happened)
+{
+	char byte;
+
+	if ((happened & (POLLIN | POLLOUT)) == POLLIN && recv(socket, &byte, 1, MSG_PEEK | MSG_DONTWAIT) > 0)
+		hearing->heard = PGR_HEARD_BYTES;
+	else if (happened == 0 || (happened != POLLOUT && hearing->heard == PGR_HEARD_UNTRIED))
+		hearing->heard = PGR_HEARD_SILENCE;
 }
 
 /*
@@ -116,20 +148,25 @@ wait_for(PgrQuery *query, short events, int64 until)
  * the next address, if there is one.
  */
 static bool
-finish_connecting(PgrQuery *query)
+finish_connecting(PgrQuery *query, Hearing *hearing)
 {
 	int state = PGR_POLLING_WRITING;
 	int socket = -1;
 	int64 until = 0;
 
+	follow_address(query, hearing);
 	while (state != PGR_POLLING_OK && state != PGR_POLLING_FAILED)
 	{
+		short happened;
+
 		if (pgr_libpq.socket(query->connection) != socket || until == 0)
 		{
 			socket = pgr_libpq.socket(query->connection);
 			until = pgr_now_ms() + pgr_conninfo_limit_ms();
 		}
-		if (!wait_for(query, state == PGR_POLLING_READING ? POLLIN : POLLOUT, until))
+		happened = wait_for(query, state == PGR_POLLING_READING ? POLLIN : POLLOUT, until);
+		hear(hearing, socket, happened);
+		if (happened == 0)
 		{
 			if (query->is_over != NULL && query->is_over())
 				return false;
@@ -139,6 +176,7 @@ finish_connecting(PgrQuery *query)
 			until = pgr_now_ms() + pgr_conninfo_limit_ms();
 		}
 		state = pgr_libpq.poll(query->connection);
+		follow_address(query, hearing);
 	}
 	return state == PGR_POLLING_OK;
 }
@@ -161,17 +199,20 @@ is_read_only(const PgrQuery *query)
 static bool
 connect_in_english(PgrQuery *query, const char *conninfo)
 {
+	Hearing hearing = {PGR_HEARD_UNTRIED};
+
 	query->connection = pgr_libpq.start(conninfo);
 	if (query->connection == NULL)
 		return pgr_fail(query->problem, sizeof(query->problem), "cannot be asked: out of memory");
 	(void) pgr_libpq.set_verbosity(query->connection, PGR_ERRORS_VERBOSE);
 	(void) pgr_libpq.set_notice_processor(query->connection, ignore_notice, NULL);
-	if (pgr_libpq.status(query->connection) != PGR_CONNECTION_IS_BAD && finish_connecting(query))
+	if (pgr_libpq.status(query->connection) != PGR_CONNECTION_IS_BAD && finish_connecting(query, &hearing))
 	{
 		query->outcome = is_read_only(query) ? PGR_OUTCOME_STANDBY : PGR_OUTCOME_PRIMARY;
 		return true;
 	}
-	(void) refused(query, pgr_libpq.error(query->connection));
+	(void) refused(query, pgr_libpq.error(query->connection),
+				   is_read_only(query) ? PGR_HEARD_READ_ONLY : hearing.heard);
 	pgr_query_close(query);
 	return false;
 }
@@ -201,7 +242,7 @@ pgr_query_connect(PgrQuery *query, const char *conninfo)
 	bool connected;
 
 	query->connection = NULL;
-	query->outcome = PGR_OUTCOME_NO_ANSWER;
+	query->outcome = PGR_OUTCOME_UNKNOWN;
 	query->sqlstate[0] = query->problem[0] = '\0';
 	if (!pgr_libpq_find())
 		return pgr_fail(query->problem, sizeof(query->problem),
@@ -275,7 +316,7 @@ pgr_query_ask(PgrQuery *query, const char *sql, PgrRow row, void *argument)
 
 		if (pgr_libpq.is_busy(query->connection))
 		{
-			good = wait_for(query, POLLIN, pgr_now_ms() + ANSWER_LIMIT_MS) && pgr_libpq.consume(query->connection);
+			good = wait_for(query, POLLIN, pgr_now_ms() + ANSWER_LIMIT_MS) != 0 && pgr_libpq.consume(query->connection);
 			continue;
 		}
 		result = pgr_libpq.result(query->connection);
@@ -287,6 +328,8 @@ pgr_query_ask(PgrQuery *query, const char *sql, PgrRow row, void *argument)
 			return false;
 	}
 	query->outcome = PGR_OUTCOME_NO_ANSWER;
+	if (pgr_libpq.error(query->connection)[0] == '\0')
+		return pgr_fail(query->problem, sizeof(query->problem), "does not answer in time");
 	return pgr_fail(query->problem, sizeof(query->problem), "does not answer: %s", pgr_libpq.error(query->connection));
 }
 
