@@ -8,6 +8,7 @@
 #include "postgres.h"
 
 #include "assistant/assistant.h"
+#include "assistant/login_trial.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "fence/drain.h"
@@ -363,6 +364,9 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 			break;
 		case PGR_ACTION_TryLogin:
 			pgr_assistant_try_login(action->TryLogin.node, action->TryLogin.port_only);
+			break;
+		case PGR_ACTION_TryStart:
+			pgr_login_trial_before_start(action->TryStart.primary);
 			break;
 		case PGR_ACTION_HurryReplay:
 			pgr_gate_hurry();

@@ -476,6 +476,7 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(38, Remember, U32(followed) U32(timeline) I64(commits_end))                               \
 	ACTION(41, AllowDecoding, I64(end))                                                              \
 	ACTION(45, TryLogin, STR(node) BOOL(port_only))                                                  \
+	ACTION(46, TryStart, STR(primary))                                                               \
 	ACTION(50, KeepReaders, I64(until_ms) I64(end))                                                  \
 	ACTION(55, HoldLogins, )                                                                         \
 	ACTION(60, Notice, I64(request_id) TEXT(text))

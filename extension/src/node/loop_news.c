@@ -24,6 +24,8 @@
 void
 pgr_loop_tell_next_start(PgrLoop *loop)
 {
+	static uint32 answers;
+	bool is_first = loop->next_start == 0;
 	PgrNextStart next;
 
 	if (loop->child || loop->broken || !pgr_next_start_get(loop->next_start, &next))
@@ -31,6 +33,12 @@ pgr_loop_tell_next_start(PgrLoop *loop)
 	loop->next_start = next.version;
 	pgr_event_server_waits(&loop->event, PgStartTime / 1000, &next);
 	pgr_loop_step(loop);
+	if (!is_first && !loop->broken && answers != next.answers)
+	{
+		pgr_event_task(&loop->event, PGR_TASK_START_TRIAL, true, "");
+		pgr_loop_step(loop);
+	}
+	answers = next.answers;
 }
 
 void

@@ -9,10 +9,15 @@
 #include "postgres.h"
 #include "base/compat.h"
 
+#include <sys/stat.h>
+
+#include "libpq/libpq.h"
 #include "postmaster/interrupt.h"
+#include "postmaster/postmaster.h"
 #include "replication/slot.h"
 #include "storage/lwlock.h"
 #include "utils/guc.h"
+#include "utils/timestamp.h"
 
 #include "base/clock.h"
 #include "restart/next_start.h"
@@ -41,7 +46,9 @@ static struct
 	{"max_connections"}, {"max_prepared_transactions"}, {"max_locks_per_transaction"}, {"restore_command"}};
 
 static PgrNextStart found;
-static int64 due_ms = 0; /* of the next trial; 0: none is planned */
+static int64 due_ms = 0;   /* of the next trial; 0: none is planned */
+static uint32 answers = 0; /* to add to those that are published */
+static char login_failure[PGR_FAILURE_SIZE];
 
 void
 pgr_next_start_init(void)
@@ -188,19 +195,21 @@ find_obstacle(PgrNextStart *next)
 		due_ms = 0;
 		return;
 	}
+	next->would_not_start = next->obstacle[0] != '\0';
 	if (starts)
 	{
 		check_needs(next->obstacle, sizeof(next->obstacle));
 		check_slots(next->obstacle, sizeof(next->obstacle));
 	}
 	due_ms = next->n_settings > 0 ? pgr_now_ms() + LATER_MS : 0;
-	if (next->obstacle[0] == '\0')
+	if (next->obstacle[0] == '\0' && login_failure[0] == '\0')
 		return;
 	due_ms = pgr_now_ms() + AGAIN_MS;
-	next->would_not_start = !starts;
+	/* A login is tried only on request, so its failure counts until the next look. */
 	strlcat(next->obstacle,
-			starts ? "; the server looks again every 5 seconds"
-				   : "; the server would not start, and looks again every 5 seconds",
+			next->obstacle[0] == '\0' ? login_failure
+			: starts				  ? "; the server looks again every 5 seconds"
+									  : "; the server would not start, and looks again every 5 seconds",
 			sizeof(next->obstacle));
 	if (strcmp(next->obstacle, found.obstacle) != 0)
 		ereport(LOG,
@@ -213,12 +222,16 @@ look(bool is_due)
 {
 	static PgrNextStart next;
 
+	pg_atomic_write_u64(&pgr_restart->files_seen_at, GetCurrentTimestamp());
 	find_waiting(&next);
 	if (is_due || next.n_settings > 0 || found.obstacle[0] != '\0')
 		find_obstacle(&next);
 	else
 		due_ms = pgr_now_ms() + AGAIN_MS;
 	next.version = found.version;
+	next.answers = pgr_restart->next_start.answers + answers;
+	answers = 0;
+	login_failure[0] = '\0';
 	/* The core hears of each reload, after which the other nodes try their logins again. */
 	if (is_due && next.version != 0 && memcmp(&next, &found, sizeof(next)) == 0)
 		return;
@@ -238,8 +251,41 @@ pgr_next_start_look(void)
 void
 pgr_next_start_tend(void)
 {
-	if (due_ms != 0 && pgr_now_ms() >= due_ms)
+	bool wanted = pg_atomic_read_u32(&pgr_restart->trial_wanted) != 0;
+
+	if (wanted || answers > 0 || (due_ms != 0 && pgr_now_ms() >= due_ms))
 		look(true);
+	if (wanted)
+		pg_atomic_write_u32(&pgr_restart->trial_wanted, 0);
+}
+
+void
+pgr_next_start_answer(const char *failure_of_login)
+{
+	answers = 1;
+	strlcpy(login_failure, failure_of_login, sizeof(login_failure));
+}
+
+/* A renewal of certificates or a template changes these files, and need not reload. */
+bool
+pgr_next_start_is_outdated(void)
+{
+	const char *files[] = {ConfigFileName,
+						   HbaFileName,
+						   PG_AUTOCONF_FILENAME,
+						   EnableSSL ? ssl_cert_file : "",
+						   EnableSSL ? ssl_key_file : "",
+						   EnableSSL ? ssl_ca_file : ""};
+	TimestampTz seen = (TimestampTz) pg_atomic_read_u64(&pgr_restart->files_seen_at);
+	struct stat file;
+
+	for (int i = 0; i < lengthof(files); i++)
+		if (files[i][0] != '\0' &&
+			(stat(files[i], &file) != 0
+				 ? strcmp(files[i], PG_AUTOCONF_FILENAME) != 0
+				 : time_t_to_timestamptz(file.st_ctim.tv_sec) + file.st_ctim.tv_nsec / 1000 > seen))
+			return true;
+	return false;
 }
 
 bool

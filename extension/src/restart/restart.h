@@ -22,10 +22,11 @@
 typedef struct PgrNextStart
 {
 	uint32 version; /* changes with the content; 0: nobody has looked yet */
+	uint32 answers; /* how many trials that the core asked for have ended */
 	uint32 n_settings;
 	char settings[PGR_WAITING_MAX][NAMEDATALEN];
 	char obstacle[PGR_FAILURE_SIZE]; /* why the server would not come back as a node that works, or "" */
-	bool would_not_start;			 /* the obstacle ends the start itself */
+	bool would_not_start;			 /* with this obstacle the server would not come back as a standby */
 } PgrNextStart;
 
 typedef struct PgrRestartShared
@@ -51,6 +52,8 @@ typedef struct PgrRestartShared
 	pg_atomic_uint32 waits_after;	   /* the PgrFailure after which it waits, or has waited, before it ends */
 	pg_atomic_uint64 reported_ms;	   /* when the core was last told of a failure */
 	pg_atomic_uint32 limit_reached_on; /* the timeline on which it ran out of room, or 0 (state/former_limits.c) */
+	pg_atomic_uint64 files_seen_at;	   /* a TimestampTz: the trial of the next start knows, or soon will, older files */
+	pg_atomic_uint32 trial_wanted;	   /* check() has found a newer file; cleared after the trial */
 	slock_t mutex;					   /* protects the next */
 	PgrFailure failure_kind;
 	XLogRecPtr failure_position;
@@ -218,6 +221,13 @@ extern void pgr_next_start_look(void);
 
 /* In the assistant, now and then: looks again when that is due. */
 extern void pgr_next_start_tend(void);
+
+/* In the assistant: the core has asked for a trial, and the login that belongs to it has ended so; "": it has passed.
+ */
+extern void pgr_next_start_answer(const char *failure_of_login);
+
+/* In any process: whether a file that the start needs has changed since the last trial. */
+extern bool pgr_next_start_is_outdated(void);
 
 /* True, and what waits, if that is not "version". */
 extern bool pgr_next_start_get(uint32 version, PgrNextStart *out);

@@ -118,7 +118,8 @@ typedef enum PgrTask
 	PGR_TASK_IDENTITY = 5,
 	PGR_TASK_SYNC = 6,
 	PGR_TASK_SHUTDOWN = 7,
-	PGR_TASK_LOGIN = 8
+	PGR_TASK_LOGIN = 8,
+	PGR_TASK_START_TRIAL = 9
 } PgrTask;
 
 typedef enum PgrWork

@@ -156,6 +156,10 @@ public final class HostActionCodec {
                 Words.writeNode(out, node);
                 out.bool(portOnly);
             }
+            case Action.TryStart(var primary) -> {
+                out.u8(46);
+                Words.writeNode(out, primary);
+            }
             case Action.HurryReplay(var untilMillis) -> {
                 out.u8(34);
                 out.i64(untilMillis);
@@ -319,6 +323,7 @@ public final class HostActionCodec {
             case 36 -> new Action.ForgetFailure();
             case 33 -> new Action.ShutDown(in.str());
             case 45 -> new Action.TryLogin(Words.readNode(in), in.bool());
+            case 46 -> new Action.TryStart(Words.readNode(in));
             case 34 -> new Action.HurryReplay(in.i64());
             case 35 -> new Action.PrimaryIsAt(Words.readLsn(in));
             case 38 -> new Action.Remember(Words.readTimeline(in), Words.readTimeline(in), Words.readLsn(in));

@@ -188,6 +188,7 @@ public final class HostEventCodec {
             case Task.SYNC -> Event.Task.SYNC;
             case Task.SHUTDOWN -> Event.Task.SHUTDOWN;
             case Task.LOGIN -> Event.Task.LOGIN;
+            case Task.START_TRIAL -> Event.Task.START_TRIAL;
             default -> throw new Malformed("unknown task " + number);
         };
     }
@@ -202,6 +203,7 @@ public final class HostEventCodec {
             case SYNC -> Task.SYNC;
             case SHUTDOWN -> Task.SHUTDOWN;
             case LOGIN -> Task.LOGIN;
+            case START_TRIAL -> Task.START_TRIAL;
         };
     }
 

@@ -52,6 +52,9 @@ final class StateCodec {
         out.map(state.restarts().servers(), Words::writeNode, HostEventCodec::writeServer);
         out.optional(state.restarts().round(), StateCodec::writeRound);
         out.bool(state.restarts().wouldNotStart());
+        out.list(state.restarts().trials().awaited(), Words::writeNode);
+        out.i64(state.restarts().trials().askedMillis());
+        out.i64(state.restarts().trials().triedMillis());
         HostEventCodec.writeOther(out, state.other().cluster());
         out.i64(state.other().seenAtMillis());
         out.i64(state.other().levelAtMillis());

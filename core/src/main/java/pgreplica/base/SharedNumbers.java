@@ -70,6 +70,7 @@ public final class SharedNumbers {
         int SYNC = 6;
         int SHUTDOWN = 7;
         int LOGIN = 8;
+        int START_TRIAL = 9;
     }
 
     /** The values of {@code pg_replica.sync_mode}. */

@@ -16,6 +16,7 @@ import pgreplica.node.handover.PendingRestarts;
 import pgreplica.node.handover.Preparation;
 import pgreplica.node.handover.RollingRestart;
 import pgreplica.node.handover.Shutdown;
+import pgreplica.node.handover.StartTrial;
 import pgreplica.node.leader.Leading;
 import pgreplica.node.membership.Adoption;
 import pgreplica.node.membership.NodeList;
@@ -70,8 +71,11 @@ final class Inbox {
             case PeerMessage.HandoverGranted(var id, var heir) -> Requests.granted(turn, id, heir);
             case PeerMessage.CompareWal(var id, var summary) -> WalComparison.asked(turn, from, id, summary);
             case PeerMessage.WalCompared(var id, var finding) -> WalComparison.answered(turn, from, id, finding);
-            case PeerMessage.ServerWaits(var server) -> PendingRestarts.learn(turn, from, server);
-            case PeerMessage.ServerWaitsQuestion() -> PendingRestarts.tell(turn, from);
+            case PeerMessage.ServerWaits(var server) -> {
+                PendingRestarts.learn(turn, from, server);
+                StartTrial.answered(turn, from);
+            }
+            case PeerMessage.ServerWaitsQuestion() -> StartTrial.asked(turn, from);
             case PeerMessage.RestartServer(var startedMillis) -> RollingRestart.obey(turn, from, startedMillis);
             case PeerMessage.Appointments appointments -> SetBack.heard(turn, envelope, appointments);
             case PeerMessage.SlotsOfOthers(var slots) -> SlotsOfOthers.heard(turn, from, slots);

@@ -19,6 +19,7 @@ import pgreplica.node.handover.Preparation;
 import pgreplica.node.handover.Progress;
 import pgreplica.node.handover.Shutdown;
 import pgreplica.node.handover.Stages;
+import pgreplica.node.handover.StartTrial;
 import pgreplica.node.handover.Stop;
 import pgreplica.node.handover.Switchover;
 import pgreplica.node.leader.Leading;
@@ -104,6 +105,7 @@ public final class Node {
             case Event.TaskDone(var task, var ok, var detail) -> {
                 if (task == Event.Task.CHECKPOINT) Preparation.checkpointed(turn, ok);
                 if (task == Event.Task.SHUTDOWN) Shutdown.waitNoLonger(turn);
+                if (task == Event.Task.START_TRIAL) StartTrial.ended(turn);
                 boolean repeated = task == Event.Task.LOGIN && LoginTrial.answered(turn, ok, detail);
                 if (!repeated) OwnServer.taskDone(turn, task, ok, detail);
                 if (!ok && task == Event.Task.CHECKPOINT) Standbys.checkpointFailed(turn);

@@ -201,7 +201,8 @@ class PendingOperationTest {
                 Event.Task.IDENTITY, "the data directory's identity could not be written",
                 Event.Task.SYNC, "synchronous_standby_names could not be set",
                 Event.Task.SHUTDOWN, "the shutdown checkpoint did not reach the next primary",
-                Event.Task.LOGIN, "a trial login failed"));
+                Event.Task.LOGIN, "a trial login failed",
+                Event.Task.START_TRIAL, "the trial of the next start failed"));
         for (var task : Event.Task.values()) {
             cluster.give("n2", new Event.TaskDone(task, true, ""));
             assertThat(cluster.log).as("nothing failed").isEmpty();

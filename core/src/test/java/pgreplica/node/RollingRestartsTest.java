@@ -82,6 +82,7 @@ class RollingRestartsTest {
         cluster.run(1000);
         cluster.done.clear();
         cluster.give("n1", request(7, "restart"));
+        for (int i = 0; i < 2000 && restarted().isEmpty(); i++) cluster.run(1);
         cluster.member("n2").flags = new Flags(false, false, false, false, false, false, false, false, false, false,
                 false, false, true, false, false);
         // Its replay goes on all the time.
@@ -118,6 +119,57 @@ class RollingRestartsTest {
         cluster.run(1000);
         assertThat(ask("n1", "dry_run")).isEqualTo("n2 would not come back as wanted: a syntax error");
         assertThat(ask("n1")).isEqualTo("n2 would not come back as wanted: a syntax error");
+        assertThat(restarted()).isEmpty();
+    }
+
+    @Test
+    void filesThatHaveChangedWithoutAReloadAreTriedFirst() {
+        for (var node : List.of("n1", "n2", "n3")) {
+            for (var options : List.of(new String[] {"all", "dry_run"}, new String[] {"all"})) {
+                cluster.member(node).startObstacle = "no key";
+                assertThat(ask("n1", options)).startsWith(node + " would not come back as wanted: no key");
+                assertThat(restarted()).isEmpty();
+                cluster.member(node).startObstacle = "";
+                cluster.change(node);
+                cluster.run(1000);
+            }
+        }
+        assertThat(ask("n1", "all")).startsWith("switchover accepted");
+    }
+
+    @Test
+    void aServerWhoseFilesBreakDuringTheRoundStays() {
+        assertThat(breakDuringTheRound("n3")).startsWith("n3 would not come back as wanted: no key; restarted before");
+        assertThat(restarted()).containsExactly("n2");
+    }
+
+    @Test
+    void aPrimaryWhoseFilesBreakDuringTheRoundStays() {
+        assertThat(breakDuringTheRound("n1")).startsWith("n1 would not come back as wanted: no key; restarted before");
+        assertThat(restarted()).containsExactly("n2", "n3");
+        assertThat(cluster.open()).contains(new NodeId("n1"));
+    }
+
+    private String breakDuringTheRound(String node) {
+        cluster.done.clear();
+        cluster.member("n2").ignores = Action.Restart.class::isInstance;
+        cluster.give("n1", request(7, "restart", "all"));
+        cluster.run(4000);
+        cluster.member(node).startObstacle = "no key";
+        cluster.member("n2").ignores = _ -> false;
+        cluster.start("n2");
+        cluster.run(20_000);
+        return cluster.last("n1", Action.Reply.class).orElseThrow().text();
+    }
+
+    @Test
+    void aTrialThatDoesNotEndRestartsNothing() {
+        cluster.done.clear();
+        cluster.member("n3").ignores = Action.TryStart.class::isInstance;
+        cluster.give("n1", request(7, "restart", "all"));
+        cluster.run(62_000);
+        assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().text())
+                .startsWith("the trial of the next start has not ended on n3");
         assertThat(restarted()).isEmpty();
     }
 

@@ -110,6 +110,8 @@ final class SmallCluster {
         /** Where the WAL begins that it still has. */
         Lsn oldest = Lsn.ZERO;
         boolean gateSticks;
+        /** What a trial of its next start would find in files that were changed without a reload. */
+        String startObstacle = "";
         boolean refusesLogins;
         /** How long it takes to stop receiving WAL before a vote. */
         long sealMillis;
@@ -409,6 +411,11 @@ final class SmallCluster {
                     members.get(node).refusesLogins && !portOnly
                             ? new Event.TaskDone(Event.Task.LOGIN, false, "refuses")
                             : LOGGED_IN);
+            case Action.TryStart _ -> {
+                var start = new ServerStart(member.startedMillis, member.waiting, member.startObstacle);
+                member.inbox.add(new Event.ServerWaits(start, !member.startObstacle.isEmpty()));
+                member.inbox.add(new Event.TaskDone(Event.Task.START_TRIAL, true, ""));
+            }
             case Action.ShutDown _ -> member.inbox.add(new Event.TaskDone(Event.Task.SHUTDOWN, true, ""));
             case Action.Restart restart -> restart(member, restart);
             case Action.WriteIdentity(var identity) -> member.identity = identity;

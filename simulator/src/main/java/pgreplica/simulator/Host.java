@@ -500,6 +500,7 @@ final class Host {
             case Action.HoldWrites hold -> planned.hold(hold);
             case Action.AllowReads reads -> postgres.sync.allowsReads = reads.allowed();
             case Action.TryLogin login -> planned.tryLogin(world.host(login.node()), login.portOnly());
+            case Action.TryStart _ -> postgres.observer.tryStart();
             case Action.HurryReplay _ -> load.hurryReplay();
             case Action.GoOnStopping() -> planned.goOnStopping();
             case Action.ForgetFailure() -> postgres.promotion.forgetFailure();

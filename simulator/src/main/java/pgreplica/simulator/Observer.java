@@ -116,6 +116,13 @@ final class Observer {
         if (host.world.tellsStarts) host.give(new Event.ServerWaits(start, false));
     }
 
+    void tryStart() {
+        host.postgres.later(10, () -> {
+            tellStart();
+            host.give(new Event.TaskDone(Event.Task.START_TRIAL, true, ""));
+        });
+    }
+
     /** A new process of the core has started. */
     void recall() {
         tellStart();

@@ -9,6 +9,7 @@ import pgreplica.base.Secrets;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.consensus.Requests;
+import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Logins;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OwnStatus;
@@ -83,14 +84,15 @@ public final class LoginTrial {
 
     private static long pauseMillis(Turn turn, boolean passed) {
         if (passed) return AFTER_SUCCESS_MILLIS;
-        return Primary.node(turn).isPresent() ? AFTER_FAILURE_MILLIS : WITHOUT_PRIMARY_MILLIS;
+        return Primary.node(turn).isPresent() || FollowedCluster.isFollowed(turn) ? AFTER_FAILURE_MILLIS
+                : WITHOUT_PRIMARY_MILLIS;
     }
 
     /** A failover is not slowed by trials that are likely to pass, or that come too late for its choice. */
     private static boolean isWorthTrying(Turn turn, NodeId node) {
         var status = turn.peer(node).status().get();
         if (Logins.areStreamsDown(turn)) return true;
-        if (Primary.takingWrites(turn).isPresent()) return status.streaming();
+        if (Primary.takingWrites(turn).isPresent() || FollowedCluster.isFollowed(turn)) return status.streaming();
         boolean undecided = turn.cluster.latest().filter(last -> !last.term().equals(turn.term())).isPresent()
                 || turn.raft.leader().isEmpty();
         return undecided && status.data() == DataCondition.OURS
@@ -103,6 +105,11 @@ public final class LoginTrial {
             if (turn.peer(node).connected() && turn.peer(node).format() >= Format.THIRD)
                 turn.send(node, new PeerMessage.LogInAgain());
         }
+    }
+
+    /** A primary tries its logins with the settings of its next start, and these may have changed. */
+    static void repeatSoon(Turn turn) {
+        for (var node : Membership.standbys(turn)) invited(turn, node);
     }
 
     public static void invited(Turn turn, NodeId by) {

@@ -39,6 +39,9 @@ public final class RollingRestart {
         boolean meant = turn.leaderNode().equals(Optional.of(from))
                 && startedMillis == turn.restarts.server(turn.self()).startedMillis();
         if (!free || !meant || turn.settings.beforeStart()) return;
+        // The leader repeats the instruction, and hears the verdict of the trial.
+        if (!StartTrial.hasJustEndedHere(turn)) StartTrial.beginHere(turn);
+        if (!StartTrial.hasJustEndedHere(turn) || StartTrial.failure(turn, turn.self()).isPresent()) return;
         // The restart would end the caller's session before it has its answer. The leader repeats the instruction.
         int waiting = turn.requests.size();
         Requests.answerAll(turn, it -> it.asked() instanceof Request.Restart asked && !asked.dryRun(), true, RUNS);
@@ -49,7 +52,9 @@ public final class RollingRestart {
     public static Optional<String> begin(Turn turn, Request.Restart request) {
         var obstacle = obstacle(turn, request);
         var plan = plan(turn, request);
-        if (obstacle.isPresent() || plan.isEmpty() || request.dryRun()) return obstacle;
+        if (obstacle.isPresent() || plan.isEmpty()) return obstacle;
+        StartTrial.ask(turn, plan);
+        if (request.dryRun()) return Optional.empty();
         turn.log("restart on request: " + words(turn, plan));
         turn.restarts = turn.restarts.with(Optional.of(new Round(plan, turn.now, 0, 0, List.of())));
         return Optional.empty();
@@ -69,8 +74,8 @@ public final class RollingRestart {
 
     /** The answer to a dry run, or if nothing is to be done; empty while servers restart. */
     public static Optional<String> outcome(Turn turn, Request.Restart request) {
-        if (turn.restarts.round().isPresent()) return Optional.empty();
         var plan = plan(turn, request);
+        if (turn.restarts.round().isPresent() || !plan.isEmpty() && StartTrial.runs(turn)) return Optional.empty();
         return Optional.of(plan.isEmpty()
                 ? "no server has settings that wait for a restart; what is new in a file is found by pg_reload_conf()"
                 : words(turn, plan));
@@ -107,7 +112,8 @@ public final class RollingRestart {
     /** Why the node cannot be restarted now; empty if it can. */
     private static Optional<String> obstacle(Turn turn, NodeId node) {
         var server = turn.restarts.server(node);
-        if (!server.obstacle().isEmpty()) return Optional.of("would not come back as wanted: " + server.obstacle());
+        var failure = StartTrial.failure(turn, node);
+        if (failure.isPresent()) return failure;
         for (var standby : Membership.standbys(turn)) {
             var awaited = OwnStatus.awaitedSnapshot(turn, standby);
             if (awaited.isPresent()) return Optional.of("has to wait: " + awaited.get());
@@ -129,11 +135,17 @@ public final class RollingRestart {
         for (var node : Membership.standbys(turn)) {
             if (SwitchoverTarget.obstacle(turn, node).isPresent()) continue;
             refusal = Logins.failure(turn, turn.self(), node)
-                    .filter(_ -> !turn.restarts.server(node).waiting().contains("listen_addresses"))
+                    .filter(_ -> !mayAdmitAfterRestart(turn, node))
                     .map(why -> "is the primary, and " + node + " cannot take over: " + why);
             if (refusal.isEmpty()) break;
         }
         return refusal;
+    }
+
+    /** The primary tries its login with the options of its next start, for which a standby may need its own. */
+    private static boolean mayAdmitAfterRestart(Turn turn, NodeId node) {
+        var waiting = turn.restarts.server(node).waiting();
+        return waiting.contains("listen_addresses") || !waiting.isEmpty() && PendingRestarts.changeLogins(turn);
     }
 
     private static boolean isWell(Turn turn, NodeId node) {
@@ -144,6 +156,7 @@ public final class RollingRestart {
     }
 
     public static void advance(Turn turn) {
+        for (var key : turn.requests.keySet()) refuseDryRunIfDue(turn, key);
         if (turn.restarts.round().isEmpty()) return;
         var round = turn.restarts.round().get();
         boolean own = round.current().equals(turn.self());
@@ -152,6 +165,10 @@ public final class RollingRestart {
             if (!own || round.toldMillis() == 0) end(turn, false, turn.self() + " is not the primary any more");
         } else if (turn.now < round.sinceMillis()) {
             return;
+        } else if (failedTrial(turn, round).isPresent()) {
+            end(turn, false, failedTrial(turn, round).get());
+        } else if (round.toldMillis() == 0 && StartTrial.runs(turn)) {
+            turn.restarts = turn.restarts.with(Optional.of(new Round(round.left(), turn.now, 0, 0, round.done())));
         } else if (own) {
             handOverInOwnTurn(turn, round);
         } else if (round.toldMillis() > 0 && isBack(turn, round)) {
@@ -163,6 +180,23 @@ public final class RollingRestart {
         } else if (turn.now - round.toldMillis() >= turn.settings.electionTimeoutMillis()) {
             instruct(turn, round);
         }
+    }
+
+    private static void refuseDryRunIfDue(Turn turn, long key) {
+        var request = turn.requests.get(key);
+        if (!isBegun(request) || !(request.asked() instanceof Request.Restart asked) || !asked.dryRun()) return;
+        var obstacle = Primary.servesHere(turn) ? StartTrial.obstacle(turn, plan(turn, asked))
+                : Optional.of(turn.self() + " is not the primary any more");
+        obstacle.ifPresent(why -> Requests.answer(turn, key, false, why));
+    }
+
+    /** The round ends for a failed trial only while all servers run: between two restarts, or when one declines. */
+    private static Optional<String> failedTrial(Turn turn, Round round) {
+        if (round.toldMillis() == 0) return StartTrial.obstacle(turn, round.left());
+        var node = round.current();
+        boolean stays = !node.equals(turn.self()) && isWell(turn, node)
+                && turn.restarts.server(node).startedMillis() == round.startedMillis();
+        return stays ? StartTrial.obstacle(turn, List.of(node)) : Optional.empty();
     }
 
     private static boolean isBack(Turn turn, Round round) {
@@ -222,6 +256,8 @@ public final class RollingRestart {
         var target = SwitchoverTarget.best(turn);
         if (round.toldMillis() > 0) {
             end(turn, false, turn.self() + " could not switch over");
+        } else if (target.isPresent() && !StartTrial.hasJustEndedHere(turn)) {
+            StartTrial.ask(turn, List.of(turn.self()));
         } else if (target.isPresent()) {
             for (var key : turn.requests.keySet()) {
                 var request = turn.requests.get(key);

@@ -178,6 +178,12 @@ public sealed interface Action {
     /** Log in to the node's Postgres for replication, and leave. Answered by {@link Event.Task#LOGIN}. */
     record TryLogin(NodeId node, boolean portOnly) implements Plain {}
 
+    /**
+     * Try the next start now, and the login to the primary that would follow it. Answered by {@link Event.ServerWaits},
+     * and then by {@link Event.Task#START_TRIAL}.
+     */
+    record TryStart(NodeId primary) implements Plain {}
+
     /** The postmaster carries out the operator's stop that it has held back. */
     record GoOnStopping() implements Plain {}
 

@@ -58,7 +58,7 @@ public sealed interface Event {
      * When the server started, and which settings wait for its next start. Told when a worker begins, at each change,
      * and after each reload.
      *
-     * @param wouldNotStart the obstacle is one that ends the start itself
+     * @param wouldNotStart with this obstacle the server would not come back as a standby
      */
     record ServerWaits(ServerStart server, boolean wouldNotStart) implements Event {}
 
@@ -200,7 +200,7 @@ public sealed interface Event {
         DENIED
     }
 
-    enum Task { CHECKPOINT, SLOTS, PROMOTE, RESTART, IDENTITY, SYNC, SHUTDOWN, LOGIN }
+    enum Task { CHECKPOINT, SLOTS, PROMOTE, RESTART, IDENTITY, SYNC, SHUTDOWN, LOGIN, START_TRIAL }
 
     /** The kind of a job: a change of the data directory that needs Postgres down. */
     enum Work { NONE, REWIND, CLONE }

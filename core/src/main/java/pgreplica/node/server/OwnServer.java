@@ -103,6 +103,7 @@ public final class OwnServer {
             }
             case SHUTDOWN -> {} // The handover goes on either way.
             case LOGIN -> {} // That standby is passed over.
+            case START_TRIAL -> {} // Its verdict is an event of its own.
             case CHECKPOINT, IDENTITY, SYNC -> {} // Asked again after a while, as long as it is not seen to be so.
         }
     }
@@ -117,6 +118,7 @@ public final class OwnServer {
             case SYNC -> "synchronous_standby_names could not be set";
             case SHUTDOWN -> "the shutdown checkpoint did not reach the next primary";
             case LOGIN -> "a trial login failed";
+            case START_TRIAL -> "the trial of the next start failed";
         };
     }
 

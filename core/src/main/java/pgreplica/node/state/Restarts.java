@@ -15,8 +15,17 @@ import pgreplica.node.message.ServerStart;
  * @param servers       what each node has said, this one's host included
  * @param wouldNotStart the server here would not start with its files as they are
  */
-public record Restarts(SortedMap<NodeId, ServerStart> servers, Optional<Round> round, boolean wouldNotStart) {
-    public static final Restarts NONE = new Restarts(new TreeMap<>(), Optional.empty(), false);
+public record Restarts(SortedMap<NodeId, ServerStart> servers, Optional<Round> round, boolean wouldNotStart,
+        Trials trials) {
+    public static final Restarts NONE = new Restarts(new TreeMap<>(), Optional.empty(), false,
+            new Trials(List.of(), 0, 0));
+
+    /**
+     * @param awaited     the nodes that this primary has asked to try their next start, and that have not answered
+     * @param askedMillis when it asked them
+     * @param triedMillis when the server here last ended such a trial; 0 if it never did
+     */
+    public record Trials(List<NodeId> awaited, long askedMillis, long triedMillis) {}
 
     /**
      * @param left          the servers that have not been restarted; it is the turn of the first
@@ -39,15 +48,19 @@ public record Restarts(SortedMap<NodeId, ServerStart> servers, Optional<Round> r
     }
 
     public Restarts with(NodeId node, ServerStart server) {
-        return new Restarts(FrozenMap.with(servers, node, server), round, wouldNotStart);
+        return new Restarts(FrozenMap.with(servers, node, server), round, wouldNotStart, trials);
     }
 
     public Restarts with(Optional<Round> another) {
-        return new Restarts(servers, another, wouldNotStart);
+        return new Restarts(servers, another, wouldNotStart, trials);
     }
 
     public Restarts withOwn(boolean fails) {
-        return new Restarts(servers, round, fails);
+        return new Restarts(servers, round, fails, trials);
+    }
+
+    public Restarts with(Trials next) {
+        return new Restarts(servers, round, wouldNotStart, next);
     }
 
     /** Whether the next restart of this node's server is the one that was asked for. */

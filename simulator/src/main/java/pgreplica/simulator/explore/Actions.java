@@ -80,6 +80,7 @@ final class Actions {
             case Action.GoOnStopping() -> draft.enqueue(new Item.Stopping(index));
             case Action.Checkpoint() -> draft.enqueue(new Item.Checkpointing(index));
             case Action.TryLogin _ -> {} // Answered with the checkpoint that is asked for beside it.
+            case Action.TryStart _ -> {} // No search calls restart().
             case Action.ShutDown _ -> draft.enqueue(new Item.ShuttingDown(index));
             case Action.WriteIdentity(var identity) -> {
                 draft.put(index, server.with(identity));
