@@ -36,6 +36,7 @@
 #include "node/observe.h"
 #include "node/shutdown.h"
 #include "remote/other_cluster.h"
+#include "receiver/dead_stream.h"
 #include "receiver/gate.h"
 #include "receiver/recovery_target.h"
 #include "receiver/replay.h"
@@ -189,7 +190,7 @@ look_at_standby(PgrObservation *out)
 	if (pg_atomic_read_u32(&pgr_work->lacks_checkpoint) != 0)
 		out->end_of_wal_proven = true;
 	if (out->phase == PGR_POSTGRES_STANDBY)
-		out->streaming = pgr_gate_is_streaming();
+		out->streaming = pgr_gate_is_streaming() && !pgr_dead_stream_look();
 	if (out->streaming && !HotStandbyActive())
 		out->flags |= PGR_FLAG_AWAITS_SNAPSHOT;
 }

@@ -50,6 +50,9 @@ typedef struct PgrGateShared
 	pg_atomic_uint64 streaming_epoch;
 	pg_atomic_uint32 streaming_pid;
 
+	/* since when that connection owes an answer (dead_stream.c), or 0 */
+	pg_atomic_uint64 pinged_ms;
+
 	/* it stands still until there is room for WAL */
 	pg_atomic_uint32 waits_for_room;
 

@@ -28,6 +28,7 @@
 #include "remote/conninfo.h"
 #include "remote/other_cluster.h"
 #include "remote/query.h"
+#include "receiver/dead_stream.h"
 #include "receiver/failover_slots.h"
 #include "receiver/gate.h"
 #include "receiver/room.h"
@@ -465,6 +466,7 @@ gate_startstreaming(WalReceiverConn *conn, const WalRcvStreamOptions *options)
 	if (!streams)
 		return false;
 	leave_if_past_fork();
+	pgr_dead_stream_heard();
 	pg_atomic_write_u32(&pgr_gate->streaming_pid, MyProcPid);
 	pg_atomic_write_u64(&pgr_gate->streaming_epoch, my_epoch);
 	return true;
@@ -506,6 +508,8 @@ gate_receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 		note_error();
 	}
 	PG_END_TRY();
+	if (length > 0)
+		pgr_dead_stream_heard();
 	return length;
 }
 
@@ -523,6 +527,8 @@ gate_send(WalReceiverConn *conn, const char *buffer, int nbytes)
 		return;
 	}
 	leave_if_past_fork();
+	if (pgr_is_other_cluster(my_upstream.node))
+		buffer = pgr_dead_stream_ping(buffer, nbytes);
 	pg_atomic_exchange_u32(&pgr_gate->sender_pid, MyProcPid);
 	pg_memory_barrier();
 	if (was_closed())

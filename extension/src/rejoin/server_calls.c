@@ -149,7 +149,8 @@ source_conninfo(char *out, const char *name, const char *dbname, const char *app
 	PgrQuery search = {0};
 	PgrOtherServer primary;
 
-	if (!pgr_is_other_cluster(name) || pgr_other_is_reached() || !pgr_other_connect_to_primary(&search, true, NULL))
+	if (!pgr_is_other_cluster(name) || pgr_other_is_reached() ||
+		!pgr_other_connect_to_primary(&search, false, true, NULL))
 		return pgr_other_cluster_conninfo(out, PGR_CONNINFO_SIZE, name, dbname, application_name);
 	pgr_query_server(&search, primary.host, sizeof(primary.host), primary.port, sizeof(primary.port));
 	pgr_query_close(&search);

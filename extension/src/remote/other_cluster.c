@@ -90,6 +90,12 @@ pgr_other_is_reached(void)
 	return *(volatile bool *) &shared->seen.reached;
 }
 
+bool
+pgr_other_is_silent(void)
+{
+	return *(volatile bool *) &shared->seen.silent;
+}
+
 uint64
 pgr_other_ask_for_look(void)
 {
@@ -381,8 +387,11 @@ look(PgrQuery *query, PgrOtherCluster *seen)
 	SpinLockRelease(&shared->mutex);
 	seen->reached = false;
 	patience_ends_ms = pgr_now_ms() + CONNECT_WITHIN_MS;
-	if (logs_in && !pgr_other_connect_to_primary(query, shared->has_own_primary, &seen->still_streams))
+	if (logs_in && !pgr_other_connect_to_primary(query, is_followed(), shared->has_own_primary, &seen->still_streams))
+	{
+		seen->silent = query->outcome == PGR_OUTCOME_NO_ANSWER;
 		return false;
+	}
 	/* A primary that has just accepted the login runs, even if it is too slow to answer. */
 	seen->may_have_primary = logs_in;
 	patience_ends_ms = pgr_now_ms() + ANSWER_WITHIN_MS;
@@ -440,7 +449,9 @@ pgr_other_loop(void)
 	pgr_conninfo_forget_environment();
 	while (how_often_named() == looks_at)
 	{
-		seen.may_have_primary = seen.still_streams = false;
+		bool was_connected = query.connection != NULL;
+
+		seen.may_have_primary = seen.still_streams = seen.silent = false;
 		if (!look(&query, &seen))
 		{
 			seen.may_have_primary = seen.may_have_primary || pgr_outcome_leaves_doubt(query.outcome);
@@ -448,7 +459,9 @@ pgr_other_loop(void)
 			pgr_query_close(&query);
 		}
 		tell(&seen);
-		pause_after(&seen);
+		/* A lost connection says nothing of the other servers, and promote_cluster() may wait to hear of them. */
+		if (!was_connected || query.connection != NULL)
+			pause_after(&seen);
 	}
 	_exit(0);
 }

@@ -30,6 +30,7 @@ typedef struct PgrOtherCluster
 	bool reached;		   /* a primary that accepts writes has answered */
 	bool may_have_primary; /* if none has: the answers of its servers do not rule one out */
 	bool still_streams;	   /* the reason for that is a standby there that streams */
+	bool silent;		   /* each of its servers was tried anew, and none has accepted or refused the login */
 	char words[PGR_OTHER_WORDS_SIZE];
 	uint64 system_identifier;
 	uint32 n_steps;
@@ -60,6 +61,9 @@ extern bool pgr_other_seen(PgrReplayed here, uint32 *version, PgrOtherCluster *o
 
 /* Whether the last look has found a primary there. */
 extern bool pgr_other_is_reached(void);
+
+/* Whether the last look has found its site lost. */
+extern bool pgr_other_is_silent(void);
 
 /* For the WAL receiver: asks for a new look, and whether that or a later one has found the same WAL there as here. */
 extern uint64 pgr_other_ask_for_look(void);

@@ -7,6 +7,11 @@
  */
 #include "postgres.h"
 
+#include <poll.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/process.h"
 #include "base/text.h"
 #include "remote/conninfo.h"
 #include "remote/libpq.h"
@@ -14,6 +19,7 @@
 
 /* A standby admits replication connections of this name only while it streams (fence/admission.c). */
 #define ADMITTED_WHILE_STREAMING "pg_replica_clone"
+#define SCOUT_STEP_MS 200
 
 static const char *
 value_of(const PgrLibpqOption *options, const char *keyword)
@@ -77,7 +83,10 @@ pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, const char *dbn
 	char conninfo[PGR_CONNINFO_SIZE + 128];
 
 	/* A setting that cannot be used does not show that the other site is lost. */
-	*query = (PgrQuery){.is_over = query->is_over, .other_site = true, .outcome = PGR_OUTCOME_UNKNOWN};
+	*query = (PgrQuery){.is_over = query->is_over,
+						.keeps_password = query->keeps_password,
+						.other_site = true,
+						.outcome = PGR_OUTCOME_UNKNOWN};
 	if (strstr(pgr_other_cluster, "://") != NULL)
 		return pgr_fail(query->problem, sizeof(query->problem),
 						"cannot be asked: write pg_replica.other_cluster as host=... port=..., not as a URI");
@@ -104,20 +113,102 @@ other_server_streams(const PgrQuery *patience, const PgrOtherServer *server)
 	return admitted;
 }
 
+/* A child that logs in to one server, so that the waits for several silent ones overlap. */
+typedef struct Scout
+{
+	pid_t pid; /* 0: there is none */
+	int pipe;  /* gets the problem if the server does not answer */
+} Scout;
+
+/* A postmaster with PID 1 may inherit a scout, and would take its end by a signal for a crash. */
+static void
+end_scout(int number)
+{
+	_exit(0);
+}
+
+/* The scout exits with 1 if the server may only be slow. */
+static void
+send_scout(Scout *scout, const PgrOtherServer *server)
+{
+	PgrQuery query = {.keeps_password = true};
+	int limit = pgr_conninfo_limit_ms();
+	pid_t parent = getpid();
+	int ends[2];
+
+	if (pipe(ends) != 0)
+		return;
+	if ((scout->pid = fork()) == 0)
+	{
+		pgr_child_begins(parent, SIGTERM);
+		(void) signal(SIGTERM, end_scout);
+		(void) signal(SIGINT, end_scout);
+		(void) signal(SIGQUIT, end_scout);
+		(void) pgr_other_connect(&query, server, PGR_DATABASE, PGR_OTHER_APPLICATION, true);
+		pgr_query_close(&query);
+		_exit(query.outcome == PGR_OUTCOME_NO_ANSWER && write(ends[1], query.problem, sizeof(query.problem)) > 0 &&
+			  limit != pgr_conninfo_limit_ms());
+	}
+	close(ends[1]);
+	scout->pipe = ends[0];
+	if (scout->pid < 0)
+		close(ends[0]);
+}
+
+/* Waits for the scout.  If its server is silent, "query" gets that as if it had tried by itself. */
+static bool
+scout_found_silence(const Scout *scout, PgrQuery *query)
+{
+	struct pollfd poller = {scout->pipe, POLLIN, 0};
+
+	while (scout->pid > 0 && !(query->is_over != NULL && query->is_over()))
+		if (poll(&poller, 1, SCOUT_STEP_MS) > 0)
+		{
+			query->outcome = PGR_OUTCOME_NO_ANSWER;
+			return read(scout->pipe, query->problem, sizeof(query->problem)) == sizeof(query->problem);
+		}
+	return false;
+}
+
+/* Returns whether one of them has met a server that may only be slow. */
+static bool
+collect_scouts(const Scout *scouts, bool early)
+{
+	bool slow = false;
+
+	for (const Scout *scout = scouts; scout < scouts + PGR_MAX_NODES; scout++)
+	{
+		int status = 0;
+
+		if (scout->pid <= 0)
+			continue;
+		if (early)
+			(void) kill(scout->pid, SIGTERM);
+		(void) waitpid(scout->pid, &status, 0);
+		close(scout->pipe);
+		slow = slow || (WIFEXITED(status) && WEXITSTATUS(status) == 1);
+	}
+	return slow;
+}
+
 /* A server that starts, stops or is a standby without a primary takes no commits, and so leaves no doubt. */
-bool
-pgr_other_connect_to_primary(PgrQuery *query, bool has_own_primary, bool *still_streams)
+static bool
+find_primary(PgrQuery *query, const Scout *scouts, bool has_own_primary, bool *still_streams)
 {
 	char doubt[sizeof(query->problem)] = "";
 	char others[sizeof(query->problem)] = "";
+	PgrOutcome of_all = PGR_OUTCOME_NO_ANSWER;
 	PgrOtherServer server;
 
 	for (int i = 0; pgr_other_server(i, &server); i++)
 	{
-		if (pgr_other_connect(query, &server, PGR_DATABASE, PGR_OTHER_APPLICATION, true))
+		if (!(i < PGR_MAX_NODES && scout_found_silence(&scouts[i], query)) &&
+			pgr_other_connect(query, &server, PGR_DATABASE, PGR_OTHER_APPLICATION, true))
 			return true;
 		if (doubt[0] != '\0')
 			continue;
+		if (query->outcome == PGR_OUTCOME_STANDBY)
+			of_all = PGR_OUTCOME_STANDBY;
 		if (pgr_outcome_leaves_doubt(query->outcome))
 			snprintf(doubt, sizeof(doubt), "has a server at %s that %s", server.name, query->problem);
 		/* The standbys of a cluster that follows this one stream from the primary here. */
@@ -132,6 +223,23 @@ pgr_other_connect_to_primary(PgrQuery *query, bool has_own_primary, bool *still_
 		else
 			strlcat(others, query->problem, sizeof(others));
 	}
-	query->outcome = doubt[0] != '\0' ? PGR_OUTCOME_UNKNOWN : PGR_OUTCOME_NO_ANSWER;
+	query->outcome = doubt[0] != '\0' ? PGR_OUTCOME_UNKNOWN : of_all;
 	return pgr_fail(query->problem, sizeof(query->problem), "%s", doubt[0] != '\0' ? doubt : others);
+}
+
+bool
+pgr_other_connect_to_primary(PgrQuery *query, bool at_once, bool has_own_primary, bool *still_streams)
+{
+	Scout scouts[PGR_MAX_NODES] = {0};
+	int limit = pgr_conninfo_limit_ms();
+	PgrOtherServer server;
+	bool found;
+
+	for (int i = 1; at_once && i < PGR_MAX_NODES && pgr_other_server(i, &server); i++)
+		send_scout(&scouts[i], &server);
+	found = find_primary(query, scouts, has_own_primary, still_streams);
+	if (collect_scouts(scouts, found || (query->is_over != NULL && query->is_over())) &&
+		limit == pgr_conninfo_limit_ms())
+		pgr_conninfo_limit_was_short();
+	return found;
 }

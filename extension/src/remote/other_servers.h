@@ -27,9 +27,12 @@ extern bool pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, con
 
 /*
  * Connects to the primary.  If that fails, the query's outcome is PGR_OUTCOME_UNKNOWN where the answers show that a
- * primary may run all the same.  "has_own_primary" says whether this node's cluster has one.  If it has none, a
- * standby there that streams is such an answer; that sets "still_streams", which may be NULL if it has one.
+ * primary may run all the same, and else PGR_OUTCOME_STANDBY if a standby has answered.  With "at_once", children of
+ * this process wait for silent servers side by side.
+ *
+ * "has_own_primary" says whether this node's cluster has one.  If it has none, a standby there that streams leaves a
+ * primary possible; that sets "still_streams", which may be NULL if it has one.
  */
-extern bool pgr_other_connect_to_primary(PgrQuery *query, bool has_own_primary, bool *still_streams);
+extern bool pgr_other_connect_to_primary(PgrQuery *query, bool at_once, bool has_own_primary, bool *still_streams);
 
 #endif /* PGR_OTHER_SERVERS_H */

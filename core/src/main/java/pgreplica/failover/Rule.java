@@ -35,7 +35,7 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
                     "nobody becomes primary here before an operator calls promote_cluster()"),
             new Rule(23, v -> v.replacedBy().isPresent(), Decision.WAIT,
                     "another cluster has taken over, or may have",
-                    "otherwise two clusters could accept writes",
+                    "no node here becomes primary, because two clusters could then accept writes",
                     v -> v.replacedBy().orElse("")),
             new Rule(24, v -> v.stillReceiving().isPresent(), Decision.WAIT,
                     "a node still receives WAL from the cluster that was followed",

@@ -22,6 +22,11 @@ public final class FollowedCluster {
     /** A planned switchover between sites takes less time, and leaves nothing unknown. */
     private static final long OUTDATED_AFTER_MILLIS = 60_000;
 
+    /** The host asks a primary that is followed once a second. */
+    private static final long ANSWERS_WITHIN_MILLIS = 2500;
+    private static final String IF_LOST = "; if that site is lost, wait 5 s and call again: its loss is certain 15 s"
+            + " after its last answer";
+
     private FollowedCluster() {}
 
     /** Whether the other cluster has a primary that answers the server here. */
@@ -176,8 +181,10 @@ public final class FollowedCluster {
         var other = turn.other.cluster();
         if (other.end().equals(Lsn.ZERO)) return "how much WAL the other cluster had more is not known";
         boolean outdated = other.mayHavePrimary() || turn.now - turn.other.levelAtMillis() > OUTDATED_AFTER_MILLIS;
-        return "the other cluster was last seen with " + Math.max(0, other.end().bytesAfter(end))
-                + " bytes of WAL more" + (outdated ? ", and may have written more since" : "");
+        long more = other.end().bytesAfter(end);
+        return "the other cluster had " + (more > 0 ? more + " more bytes of" : "no more")
+                + " WAL when it was last seen"
+                + (outdated ? ", and may have written more since" : "");
     }
 
     /** An upper bound for the timelines of all promotions, seen or unseen, here and in the other cluster. */
@@ -195,19 +202,28 @@ public final class FollowedCluster {
         return one.isAfter(other) ? one : other;
     }
 
-    /** Why the other cluster's primary may still accept writes; empty if nothing says so. */
+    /** Why the other cluster's primary may still accept writes, and what to do; empty if nothing says so. */
     public static Optional<String> otherPrimary(Turn turn) {
-        if (isReached(turn)) return Optional.of("the other cluster has a primary, " + turn.other.cluster().words());
-        if (turn.other.cluster().mayHavePrimary()) {
-            return Optional.of("the other cluster " + turn.other.cluster().words()
+        var other = turn.other.cluster();
+        if (isReached(turn)) {
+            return Optional.of(turn.now - turn.other.seenAtMillis() <= ANSWERS_WITHIN_MILLIS
+                    ? "the other cluster has a primary, " + other.words() + "; call follow_cluster() there first"
+                    : "the other cluster had a primary a moment ago, " + other.words() + IF_LOST);
+        }
+        if (other.mayHavePrimary()) {
+            return Optional.of("the other cluster " + other.words()
                     + "; so a primary may run there. Mend the login, or stop that site. If that server is a witness,"
                     + " take it out of pg_replica.other_cluster");
         }
-        if (turn.observed.streaming()) return Optional.of(turn.self() + " still receives WAL from the other cluster");
-        for (var peer : turn.peers.entrySet()) {
-            boolean receives = peer.getValue().isFresh(turn.now, turn.settings.electionTimeoutMillis())
-                    && peer.getValue().status().get().streaming();
-            if (receives) return Optional.of(peer.getKey() + " still receives WAL from the other cluster");
+        return streamingNode(turn).map(node -> node + " may still receive WAL from the other cluster" + IF_LOST
+                + ". If a server there still answers, or " + node + " runs a release before 1.8.0, it takes up to"
+                + " wal_receiver_timeout");
+    }
+
+    private static Optional<NodeId> streamingNode(Turn turn) {
+        if (turn.observed.streaming()) return Optional.of(turn.self());
+        for (var node : turn.peers.keySet()) {
+            if (Membership.answers(turn, node) && turn.peer(node).status().get().streaming()) return Optional.of(node);
         }
         return Optional.empty();
     }

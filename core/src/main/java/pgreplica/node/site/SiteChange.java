@@ -133,9 +133,7 @@ public final class SiteChange {
         if (obstacle.isPresent()) return obstacle;
         var alive = FollowedCluster.otherPrimary(turn);
         if (alive.isPresent() && !request.allowsLoss())
-            return Optional.of(
-                    alive.get() + (turn.other.cluster().mayHavePrimary() ? "" : "; call follow_cluster() there first")
-                            + "; promote_cluster" + DOES_IT_ALL_THE_SAME);
+            return Optional.of(alive.get() + "; promote_cluster" + DOES_IT_ALL_THE_SAME);
         standAlone(turn);
         return Optional.empty();
     }
