@@ -12,6 +12,7 @@
 #include "utils/memutils.h"
 
 #include "assistant/assistant.h"
+#include "assistant/idle_slots.h"
 #include "base/clock.h"
 #include "base/process.h"
 #include "state/findings.h"
@@ -82,6 +83,7 @@ pgr_check_tend(void)
 
 	if (RecoveryInProgress() && !HotStandbyActive())
 		return;
+	pgr_idle_slots_tend();
 	if (due_ms == 0)
 		pgr_check_reloaded();
 	/* The core's rows have changed, such as whether there is a primary. */

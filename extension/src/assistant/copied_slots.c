@@ -21,6 +21,9 @@
 #include "settings/settings.h"
 #include "state/state_directory.h"
 
+/* A delayed standby connects only when its delay is over.  Only the name of its slot tells it from a lost reader. */
+#define DELAYED "delayed"
+
 static bool
 is_among(const PgrSlotNames *names, const char *name)
 {
@@ -232,7 +235,8 @@ pgr_slots_of_others(char *names, size_t size, XLogRecPtr unread)
 			GetConfigOption(PGR_SLOT_EXTENSION_SETTING, true, false) != NULL)
 			continue;
 		if (!XLogRecPtrIsInvalid(unread) &&
-			(!SlotIsPhysical(&slot) || XLogRecPtrIsInvalid(slot.data.restart_lsn) || slot.data.restart_lsn > unread))
+			(!SlotIsPhysical(&slot) || XLogRecPtrIsInvalid(slot.data.restart_lsn) || slot.data.restart_lsn > unread ||
+			 strncmp(NameStr(slot.data.name), DELAYED, strlen(DELAYED)) == 0))
 			continue;
 		if (n++ > 0)
 			strlcat(names, ", ", size);

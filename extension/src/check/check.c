@@ -20,6 +20,7 @@
 #include "assistant/archive_backlog.h"
 #include "assistant/assistant.h"
 #include "assistant/wal_room.h"
+#include "base/clock.h"
 #include "base/files.h"
 #include "check/check.h"
 #include "check/configuration.h"
@@ -36,6 +37,9 @@
 
 /* Barman starts its reader once a minute. */
 #define READERS_RETURN_WITHIN_S 120
+
+#define TRIAL_WITHIN_MS 3000
+#define TRIAL_STEP_MS 20
 
 /* The container image writes it while it keeps WAL out of the archive: the problem in one line, the fix in another. */
 #define NOT_ARCHIVING_FILE "pg_replica.not_archiving"
@@ -231,13 +235,30 @@ report_loaded_files(PgrReport *to)
 		"Install its package again, or take the library out of shared_preload_libraries; then restart the server.");
 }
 
-/* An operator who has changed a setting looks at this row before the restart. */
+static void
+renew_trial_of_start(void)
+{
+	int64 until = pgr_now_ms() + TRIAL_WITHIN_MS;
+
+	pg_atomic_write_u32(&pgr_restart->trial_wanted, 1);
+	pgr_assistant_wake();
+	while (pg_atomic_read_u32(&pgr_restart->trial_wanted) != 0 && pgr_now_ms() < until)
+	{
+		CHECK_FOR_INTERRUPTS();
+		pg_usleep(TRIAL_STEP_MS * 1000L);
+	}
+}
+
+/* An operator who has changed a setting looks at this row before the restart.  A failed trial is repeated anyway. */
 static void
 report_next_start(PgrReport *to)
 {
 	PgrNextStart next;
-	bool well = !pgr_next_start_get(0, &next) || next.obstacle[0] == '\0';
+	bool well;
 
+	if (pgr_next_start_get(0, &next) && next.obstacle[0] == '\0' && pgr_next_start_is_outdated())
+		renew_trial_of_start();
+	well = !pgr_next_start_get(0, &next) || next.obstacle[0] == '\0';
 	pgr_check_judge(to, "next start", "", well, next.obstacle,
 					"Fix it, or take the change back, before the server restarts.");
 }
@@ -274,8 +295,23 @@ report_unread_slots(PgrReport *to)
 						 psprintf("nobody has read from them since this server left timeline %u at %X/%X", parent,
 								  LSN_FORMAT_ARGS(fork)),
 						 "Start their readers, or drop the slots; but a delayed standby connects only when its delay "
-						 "is over. A reader that has WAL of that timeline past this "
-						 "position cannot go on: see \"Slots of backup tools\" in backup.md.");
+						 "is over. A reader that has WAL of that timeline past this position cannot go on: see "
+						 "\"Slots of backup tools\" in backup.md, or \"Rebuild an external standby\" in layouts.md.");
+}
+
+/* A standby that has WAL past the fork connects, and moves its slot there, but receives nothing. */
+static void
+report_idle_slots(PgrReport *to)
+{
+	char names[PGR_FINDING_SIZE];
+
+	pgr_finding_get(PGR_FINDING_IDLE_SLOTS, names, sizeof(names));
+	if (names[0] != '\0')
+		pgr_check_report(
+			to, "unread slots", names, false,
+			"their readers receive no WAL from this server, so a standby among them answers with old data",
+			"Start their readers, or drop the slots. If a standby runs and does not follow, rebuild it: see "
+			"\"Rebuild an external standby\" in layouts.md.");
 }
 
 static const PgrNode *
@@ -370,6 +406,7 @@ pgr_check_report_all(PgrReport *to)
 		pgr_report_checksums(to);
 		report_slots(to);
 		report_unread_slots(to);
+		report_idle_slots(to);
 		report_judgement(to, "disk of pg_wal", pgr_wal_room_is_enough,
 						 "Make room, start the node that is away or take it out with pg_replica.remove_node(), or set "
 						 "max_slot_wal_keep_size to less than the disk holds.");

@@ -9,22 +9,23 @@
 
 typedef enum PgrFinding
 {
-	PGR_FINDING_LISTEN,	   /* the Raft port cannot be listened on */
-	PGR_FINDING_STORE,	   /* the state directory cannot be used */
-	PGR_FINDING_SECRET,	   /* the secret cannot be read, or peers refuse it */
-	PGR_FINDING_CORE,	   /* the core stopped itself */
-	PGR_FINDING_VERSION,   /* a node of another release cannot be talked to */
-	PGR_FINDING_NAMES,	   /* a node's host cannot be looked up */
-	PGR_FINDING_HTTP,	   /* the health port cannot be listened on */
-	PGR_FINDING_UPSTREAM,  /* the primary does not let this node in */
-	PGR_FINDING_SESSIONS,  /* a session ends before it has begun, and not by its client's fault */
-	PGR_FINDING_UNCHECKED, /* the check worker could not look at all that the nodes compare */
-	PGR_FINDING_RELOAD,	   /* the configuration files have a mistake with which a reload changes nothing */
-	PGR_FINDING_TWIN,	   /* a copy of another node calls */
-	PGR_FINDING_IS_TWIN,   /* another node takes this server for such a copy */
-	PGR_FINDING_EFFECT,	   /* a change by set() does not have its full effect */
-	PGR_FINDING_EDIT,	   /* an edit of the shared rules in pg_hba.conf was undone */
-	PGR_FINDING_TLS,	   /* Raft traffic is to be encrypted, and this node cannot do that */
+	PGR_FINDING_LISTEN,		/* the Raft port cannot be listened on */
+	PGR_FINDING_STORE,		/* the state directory cannot be used */
+	PGR_FINDING_SECRET,		/* the secret cannot be read, or peers refuse it */
+	PGR_FINDING_CORE,		/* the core stopped itself */
+	PGR_FINDING_VERSION,	/* a node of another release cannot be talked to */
+	PGR_FINDING_NAMES,		/* a node's host cannot be looked up */
+	PGR_FINDING_HTTP,		/* the health port cannot be listened on */
+	PGR_FINDING_UPSTREAM,	/* the primary does not let this node in */
+	PGR_FINDING_SESSIONS,	/* a session ends before it has begun, and not by its client's fault */
+	PGR_FINDING_UNCHECKED,	/* the check worker could not look at all that the nodes compare */
+	PGR_FINDING_RELOAD,		/* the configuration files have a mistake with which a reload changes nothing */
+	PGR_FINDING_TWIN,		/* a copy of another node calls */
+	PGR_FINDING_IS_TWIN,	/* another node takes this server for such a copy */
+	PGR_FINDING_EFFECT,		/* a change by set() does not have its full effect */
+	PGR_FINDING_EDIT,		/* an edit of the shared rules in pg_hba.conf was undone */
+	PGR_FINDING_TLS,		/* Raft traffic is to be encrypted, and this node cannot do that */
+	PGR_FINDING_IDLE_SLOTS, /* the names of physical slots through which this primary sends nothing */
 	PGR_FINDING_COUNT
 } PgrFinding;
 

@@ -18,11 +18,21 @@ final class ExternalStandby {
 
     /** @param where the hosts and ports of all nodes, as in a connection string */
     static void attach(Cluster site, Node primary, String where, Cluster own, Node standby) throws IOException {
+        admit(site, primary);
+        copy(where, own, standby, "reports");
+    }
+
+    static void admit(Cluster site, Node primary) throws IOException {
+        Recipe.in("layouts.md", "Attach an external standby").getFirst().with("10.0.0.9/32", "127.0.0.1/32")
+                .followOn(site, primary);
+    }
+
+    static void copy(String where, Cluster own, Node standby, String slot) throws IOException {
         var recipes = Recipe.in("layouts.md", "Attach an external standby");
-        recipes.getFirst().with("10.0.0.9/32", "127.0.0.1/32").followOn(site, primary);
         Trees.delete(standby.files().data());
         var script = recipes.get(1).with("/var/lib/postgresql/15/main", standby.files().data().toString())
-                .with("host=db1,db2,db3", where).steps().stream().map(Recipe.Step::command)
+                .with("-S reports", "-S " + slot).with("host=db1,db2,db3", where).steps().stream()
+                .map(Recipe.Step::command)
                 .collect(Collectors.joining(" && "));
         new Recipe(List.of(new Recipe.Step(script, Optional.empty()))).followOn(own, standby);
         standby.start().awaitAccepting(LIMIT);
