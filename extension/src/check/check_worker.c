@@ -44,7 +44,7 @@ has_failed_connection(const PgrTable *before)
 	{
 		const char *setting = pgr_table_value(before, row, "setting");
 
-		if ((strncmp(setting, "connection to ", 14) == 0 || pgr_is_other_cluster(setting)) &&
+		if ((strncmp(setting, "connection ", 11) == 0 || pgr_is_other_cluster(setting)) &&
 			strcmp(pgr_table_value(before, row, "of_the_others"), "true") == 0 &&
 			strcmp(pgr_table_value(before, row, "ok"), "false") == 0)
 			return true;

@@ -18,6 +18,7 @@
 #include "remote/conninfo.h"
 #include "remote/other_cluster.h"
 #include "remote/other_servers.h"
+#include "restart/next_login.h"
 #include "settings/settings.h"
 #include "state/facts.h"
 #include "state/node_table.h"
@@ -44,7 +45,20 @@ typedef struct OtherNodes
 {
 	List *reached;
 	List *streaming;
+	List *refusals; /* one Refusal for each cause */
+	int refusing;	/* how many servers */
 } OtherNodes;
+
+typedef struct Refusal
+{
+	PgrQuery query; /* to the first of the servers */
+	char *first;
+	char *servers;
+} Refusal;
+
+/* The settings for logins after a restart, as long as they differ from those in force and have not failed. */
+static PgrNextLogin next_login;
+static bool tries_next_login;
 
 static void
 take_encryption(char *const *values, void *argument)
@@ -67,6 +81,38 @@ could_follow(const PgrQuery *query, bool connected)
 	if (!connected && query->sqlstate[0] == '\0')
 		return false;
 	return !pgr_outcome_leaves_doubt(query->outcome) || strcmp(query->sqlstate, "53300") == 0;
+}
+
+/* A lack of free connections passes by itself. */
+static bool
+is_refused(const PgrQuery *query)
+{
+	return pgr_outcome_leaves_doubt(query->outcome) && strcmp(query->sqlstate, "53300") != 0;
+}
+
+/* For a node, or for a "server" of the other cluster, that has just accepted this one. */
+static void
+report_next_login(PgrReport *to, const char *name, int node, const PgrOtherServer *server)
+{
+	PgrQuery query;
+
+	if (!tries_next_login)
+		return;
+	pgr_check_begin(&query, pgr_conninfo_limit_ms());
+	pgr_next_login_swap(&next_login);
+	if (server != NULL)
+		(void) pgr_other_connect(&query, server, PGR_DATABASE, PGR_OTHER_APPLICATION, false);
+	else
+		(void) pgr_connections_are_accepted(&query, node);
+	pgr_query_close(&query);
+	pgr_next_login_swap(&next_login);
+	tries_next_login = !is_refused(&query);
+	if (!tries_next_login)
+		pgr_check_report(
+			to, "connection after a restart", name, false,
+			psprintf("with the new conninfo_options, passfile or replication_user of this node, %s %s", name,
+					 query.problem),
+			"Correct these settings of pg_replica, or prepare that server for them, before this node restarts.");
 }
 
 /* Returns what that server says of itself; NULL: nothing. */
@@ -93,6 +139,8 @@ report_connection(PgrReport *to, const char *name, int node)
 											: encryption,
 					could_follow(&query, connected), psprintf("%s %s", name, query.problem),
 					"Repair this connection. If that node became the primary, this one could not stream from it.");
+	if (connected && !pgr_outcome_leaves_doubt(query.outcome))
+		report_next_login(to, name, node, NULL);
 	return facts;
 }
 
@@ -105,9 +153,29 @@ take_other_node(char *const *values, void *argument)
 	*list = lappend(*list, makeString(pstrdup(values[0])));
 }
 
-/* A lack of free connections passes by itself, and is not judged. */
 static void
-report_other_server(PgrReport *to, const PgrOtherServer *server, OtherNodes *nodes)
+note_refusal(OtherNodes *nodes, const PgrOtherServer *server, const PgrQuery *query)
+{
+	Refusal *refusal;
+	ListCell *cell;
+
+	nodes->refusing++;
+	foreach (cell, nodes->refusals)
+	{
+		refusal = lfirst(cell);
+		if (refusal->query.outcome == query->outcome && strcmp(refusal->query.sqlstate, query->sqlstate) == 0)
+		{
+			refusal->servers = psprintf("%s, %s", refusal->servers, server->name);
+			return;
+		}
+	}
+	refusal = palloc(sizeof(Refusal));
+	*refusal = (Refusal){*query, pstrdup(server->name), pstrdup(server->name)};
+	nodes->refusals = lappend(nodes->refusals, refusal);
+}
+
+static void
+ask_other_server(PgrReport *to, const PgrOtherServer *server, OtherNodes *nodes)
 {
 	PgrQuery query;
 
@@ -120,9 +188,40 @@ report_other_server(PgrReport *to, const PgrOtherServer *server, OtherNodes *nod
 		pgr_query_close(&query);
 	}
 	CHECK_FOR_INTERRUPTS();
-	if (pgr_outcome_leaves_doubt(query.outcome) && strcmp(query.sqlstate, "53300") != 0)
-		pgr_check_report(to, PGR_OTHER_CLUSTER, server->name, false, psprintf("%s %s", server->name, query.problem),
-						 "Repair this connection. This node could not connect to that server for streaming again.");
+	if (is_refused(&query))
+		note_refusal(nodes, server, &query);
+	else if (query.outcome == PGR_OUTCOME_PRIMARY || query.outcome == PGR_OUTCOME_STANDBY)
+		report_next_login(to, server->name, -1, server);
+}
+
+/* Returns how many servers are listed. */
+static int
+report_other_servers(PgrReport *to, OtherNodes *nodes)
+{
+	PgrOtherServer server;
+	ListCell *cell;
+	int listed = 0;
+
+	for (; pgr_other_server(listed, &server); listed++)
+		ask_other_server(to, &server, nodes);
+	foreach (cell, nodes->refusals)
+	{
+		Refusal *refusal = lfirst(cell);
+
+		pgr_check_report(to, PGR_OTHER_CLUSTER, refusal->servers, false,
+						 psprintf("%s %s", refusal->first, refusal->query.problem),
+						 "Repair this connection. This node could not connect to such a server for streaming again.");
+	}
+	return listed;
+}
+
+/* A server that refuses the login does not say its name, and may be one of those that seem to be missing. */
+static List *
+unlisted(const OtherNodes *nodes)
+{
+	List *missing = list_difference(nodes->streaming, nodes->reached);
+
+	return list_length(missing) > nodes->refusing ? missing : NIL;
 }
 
 /* Open connections to the other cluster outlast a change of password, rules or nodes, so this makes new ones. */
@@ -130,14 +229,11 @@ static void
 report_other_cluster(PgrReport *to)
 {
 	OtherNodes nodes = {0};
-	PgrOtherServer server;
+	int listed = report_other_servers(to, &nodes);
 	ListCell *cell;
-	int listed = 0;
 
-	for (; pgr_other_server(listed, &server); listed++)
-		report_other_server(to, &server, &nodes);
 	/* A single address may be one that moves with the primary. */
-	foreach (cell, listed > 1 ? list_difference(nodes.streaming, nodes.reached) : NIL)
+	foreach (cell, listed > 1 ? unlisted(&nodes) : NIL)
 		pgr_check_report(to, PGR_OTHER_CLUSTER, strVal(lfirst(cell)), false,
 						 psprintf("its node %s runs, and is not reached from here", strVal(lfirst(cell))),
 						 "List it in pg_replica.other_cluster, and let this node log in to it. Otherwise this node "
@@ -176,12 +272,12 @@ report_followers(PgrReport *to, int primary)
 		return;
 	(void) pgr_query_ask(&query, FOLLOWERS, take_other_node, &nodes);
 	pgr_query_close(&query);
-	for (; nodes.streaming != NIL && pgr_other_cluster[0] != '\0' && pgr_other_server(listed, &server); listed++)
-		report_other_server(to, &server, &nodes);
+	if (nodes.streaming != NIL && pgr_other_cluster[0] != '\0')
+		listed = report_other_servers(to, &nodes);
 	/* A single address that is silent may move with the primary.  Servers that libpq goes through are not all asked. */
 	if (listed == 1 && (nodes.reached == NIL || (pgr_other_server(0, &server) && server.host[0] == '\0')))
 		return;
-	foreach (cell, list_difference(nodes.streaming, nodes.reached))
+	foreach (cell, unlisted(&nodes))
 		pgr_check_report(
 			to, PGR_OTHER_CLUSTER, strVal(lfirst(cell)), false,
 			psprintf("its node %s streams from this cluster, and is not reached from here", strVal(lfirst(cell))),
@@ -190,12 +286,27 @@ report_followers(PgrReport *to, int primary)
 			"cluster, give it a slot whose name does not begin with " PGR_FOLLOWER_PREFIX ".");
 }
 
+/* Only a server that runs has something to say, and nobody follows a witness. */
+static bool
+may_be_asked(const char *state)
+{
+	PgrTable status;
+
+	if (strcmp(state, "primary") == 0 || strcmp(state, "fenced primary") == 0 || strcmp(state, "streaming") == 0 ||
+		strcmp(state, "following") == 0)
+		return true;
+	/* A standby cluster that has lost the first site is about to be promoted. */
+	return (strcmp(state, "connecting") == 0 || strcmp(state, "waiting") == 0) && pgr_table_find("status", &status) &&
+		   strcmp(pgr_table_value(&status, 0, "follows"), "true") == 0;
+}
+
 void
 pgr_report_connections(PgrReport *to)
 {
 	PgrCompany company = {0};
 	PgrTable members;
 
+	tries_next_login = !pgr_witness && pgr_next_login_read(&next_login);
 	/* Without a primary there, the core's row tells what the logins of every few seconds have found. */
 	if (!pgr_witness && pgr_other_is_reached())
 		report_other_cluster(to);
@@ -212,9 +323,7 @@ pgr_report_connections(PgrReport *to)
 			report_followers(to, node);
 		if (node >= 0 && node == pgr_config.self)
 			facts = pgr_witness ? NULL : pgr_facts_here();
-		/* Only a server that runs has something to say, and nobody follows a witness. */
-		else if (node >= 0 && (strcmp(state, "primary") == 0 || strcmp(state, "fenced primary") == 0 ||
-							   strcmp(state, "streaming") == 0))
+		else if (node >= 0 && may_be_asked(state))
 			facts = report_connection(to, name, node);
 		/* How a server would be as the primary says nothing of one that never is. */
 		if (facts != NULL && facts[0] != '\0' && strcmp(pgr_table_value(&members, i, "priority"), "0") != 0)

@@ -22,6 +22,7 @@ import pgreplica.node.message.Event;
 import pgreplica.node.message.OtherCluster;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.report.Checks;
+import pgreplica.node.state.Turn;
 
 /**
  * {@code follow_cluster()} and {@code promote_cluster()}: one of two clusters has the primary, the other one follows.
@@ -71,6 +72,29 @@ class FollowedClusterTest {
         var table = cluster.last("n2", Action.Publish.class, page -> page.page() == Action.Page.MOVING).orElseThrow()
                 .tables().get(1);
         return table.rows().stream().map(row -> row.get(table.columns().indexOf(name))).toList();
+    }
+
+    @Test
+    void theRefusalAdvisesAnActOnlyOnASiteThatAnswers() {
+        follow();
+        assertThat(ask("n2", "promote_cluster").text()).contains("call follow_cluster() there first");
+        var turn = new Turn(cluster.member("n2").state, cluster.now + 3500);
+        assertThat(FollowedCluster.otherPrimary(turn).orElseThrow()).contains("had a primary a moment ago", "wait 5 s")
+                .doesNotContain("follow_cluster");
+        turn = new Turn(cluster.member("n2").state, cluster.now + AGES);
+        assertThat(FollowedCluster.otherPrimary(turn).orElseThrow()).contains("n2 may still receive WAL", "wait 5 s")
+                .doesNotContain("follow_cluster");
+    }
+
+    @Test
+    void aStandbyClusterTriesTheLoginsBetweenItsNodes() {
+        follow();
+        assertThat(column("attention")).containsOnly("");
+        cluster.member("n3").refusesLogins = true;
+        for (var name : List.of("n1", "n2", "n3")) cluster.change(name);
+        cluster.run(5000);
+        assertThat(column("attention")).containsExactly("", "",
+                "if it is promoted, n1 could not follow it, because it refuses");
     }
 
     @Test

@@ -45,8 +45,9 @@ class ClusterPageTest {
 
     private static final String OF_A_SECOND_SITE = """
             return fetch("overview").then(answer => answer.json()).then(seen => {
-                show({...seen, members: seen.members.map(member => ({...member, state: "following", reason: null}))});
-                return get("headline").innerText + ": " + get("summary").innerText;
+                show({...seen, history: [], status: {...seen.status, primary: null, follows: true},
+                        members: seen.members.map(member => ({...member, state: "following", reason: null}))});
+                return get("headline").innerText + ": " + get("summary").innerText + get("cluster").innerText;
             });
             """;
 
@@ -69,6 +70,10 @@ class ClusterPageTest {
                 show({...seen, members, status: {...seen.status, primary: null}});
                 return document.querySelector("main").innerText;
             });
+            """;
+
+    private static final String LINES_OF_STATES = """
+            return [...document.querySelectorAll("#members .state")].map(state => state.getClientRects().length);
             """;
 
     @Test
@@ -108,11 +113,15 @@ class ClusterPageTest {
                         .contains("No node accepts writes", "Failover is paused.", "This is rule 84")
                         .doesNotContain("rule 84:", "cannot take over");
                 assertThat((String) browser.run(OF_A_SECOND_SITE))
-                        .startsWith("This cluster follows another one: n1, n2 and n3 stream from it.");
+                        .startsWith("This cluster follows another one: n1, n2 and n3 stream from it.")
+                        .contains("Automatic failover\noff", "the primary is at the other site");
                 awaitText(browser, "#headline", next + " is the primary");
 
                 former.stop();
                 awaitText(browser, "#headline", next + " is the primary, but one more failure leaves no majority");
+                awaitText(browser, "#outlook", "Writes stop until a node is back");
+                awaitText(browser, "#members", "unreachable");
+                assertThat(browser.run(LINES_OF_STATES)).isEqualTo(List.of(1L, 1L, 1L));
                 former.start();
 
                 listen(node, "");

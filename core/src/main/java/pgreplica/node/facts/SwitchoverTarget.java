@@ -47,7 +47,8 @@ public final class SwitchoverTarget {
     /** Says how much WAL the standby has received and not replayed, if that delays a promotion; otherwise empty. */
     public static String replayLag(NodeStatus status) {
         long megabytes = status.flushed().bytesAfter(status.replayed()) >> 20;
-        return status.state() != State.STREAMING || megabytes < SHOWN_FROM_MEGABYTES ? ""
+        boolean receives = status.state() == State.STREAMING || status.state() == State.FOLLOWING;
+        return !receives || megabytes < SHOWN_FROM_MEGABYTES ? ""
                 : "replay lag: it must replay " + megabytes + " MB of WAL before it can be promoted";
     }
 

@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.Optional;
 import pgreplica.base.Division;
 import pgreplica.base.NodeId;
+import pgreplica.node.facts.Logins;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnStatus;
@@ -38,6 +39,8 @@ final class Overview {
         boolean stalled = Quorum.stalled(turn).contains(node);
         if (!reason.isEmpty()) notes.add(reason);
         else if (isCandidate && !stalled && !obstacle.isEmpty()) notes.add("cannot take over: " + obstacle);
+        if (status.state() == State.FOLLOWING)
+            Logins.obstacle(turn, node).ifPresent(why -> notes.add("if it is promoted, " + why));
         if (isCandidate && Primary.servesHere(turn)) SwitchoverTarget.slotsAtStake(turn, node).ifPresent(notes::add);
         OwnStatus.awaitedSnapshot(turn, node).ifPresent(notes::add);
         if (stalled) notes.add("its stream has stalled");
@@ -79,6 +82,7 @@ final class Overview {
         var peer = turn.peer(node);
         if (peer.status().isEmpty() || !Membership.oneWay(turn, node).isEmpty()) return reason;
         long seconds = Division.quotient(turn.now - peer.heardAtMillis(), 1000);
+        if (seconds == 0) return "its connection has just ended";
         long minutes = Division.quotient(seconds, 60);
         return "last seen " + (seconds < 120 ? seconds + " s"
                 : minutes < 120 ? minutes + " min" : Division.quotient(minutes, 60) + " h") + " ago";

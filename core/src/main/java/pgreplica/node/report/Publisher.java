@@ -96,7 +96,7 @@ public final class Publisher {
         return new Action.Table("status",
                 List.of("node", "role", "raft_role", "term", "leader", "primary", "timeline", "received_lsn",
                         "replayed_lsn", "flushed_lsn", "fenced", "fence_reason", "state", "reason", "cluster_id",
-                        "system_identifier", "version", "sync_mode", "sync_state", "paused", "risk"),
+                        "system_identifier", "version", "sync_mode", "sync_state", "paused", "risk", "follows"),
                 List.of(List.of(turn.self().name(), role(observed.phase()), raftRole(turn), turn.term().toString(),
                         turn.leaderNode().map(NodeId::name).orElse(""), primary(turn), number(observed.timeline()),
                         lsn(observed.flushed()), lsn(observed.replayed()), lsn(observed.flushed()),
@@ -104,7 +104,8 @@ public final class Publisher {
                         OwnStatus.state(turn).toString(), OwnStatus.reason(turn, true), turn.clusterId(),
                         Long.toString(observed.systemIdentifier()),
                         turn.settings.version(), Quorum.mode(turn), Quorum.state(turn),
-                        Boolean.toString(turn.cluster.paused()), Redundancy.of(turn).risk())));
+                        Boolean.toString(turn.cluster.paused()), Redundancy.of(turn).risk(),
+                        Boolean.toString(FollowedCluster.isFollowed(turn)))));
     }
 
     public static Action.Table members(Turn turn) {

@@ -33,7 +33,7 @@ record Redundancy(String risk, List<NodeId> missing) {
         if (primary.isEmpty() && !follows) return new Redundancy("", List.of());
         var missing = new ArrayList<NodeId>();
         int streaming = 0;
-        boolean hasSuccessor = follows;
+        boolean hasSuccessor = false;
         for (var voter : turn.raft.configuration().voters()) {
             var node = voter.node();
             if (primary.equals(Optional.of(node))) continue;
@@ -44,7 +44,8 @@ record Redundancy(String risk, List<NodeId> missing) {
             var status = OwnStatus.of(turn, node);
             if (status.streaming()) streaming++;
             else if (status.state() != State.WITNESS) missing.add(node);
-            hasSuccessor = hasSuccessor || SwitchoverTarget.shownObstacle(turn, node, Optional.of(status)).isEmpty();
+            hasSuccessor = hasSuccessor || (follows ? status.state() != State.WITNESS && status.priority() > 0
+                    : SwitchoverTarget.shownObstacle(turn, node, Optional.of(status)).isEmpty());
         }
         return new Redundancy(risk(turn, streaming, hasSuccessor), List.copyOf(missing));
     }

@@ -1,0 +1,141 @@
+package pgreplica.clustertests.sites;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P2;
+import static pgreplica.harness.Await.LIMIT;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Habits;
+import pgreplica.clustertests.support.Recipe;
+import pgreplica.harness.Await;
+import pgreplica.harness.Blueprint;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.HarnessException;
+import pgreplica.harness.Node;
+import pgreplica.harness.run.Ports;
+
+/** What a standby cluster says of itself, and of the first site, rests on what it has tried. */
+@Tag("cluster")
+class SiteVerdictsTest {
+    private static final String PROMOTE = "select pg_replica.promote_cluster()";
+    /** Longer than a stream may owe an answer, and a look at the other site takes. */
+    private static final Duration LONG_SILENCE = Duration.ofSeconds(12);
+
+    /** The frozen servers keep their connections open, as after a loss of power. PostgreSQL would wait for an hour. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aSilentSiteIsTakenOverWithoutAllowLoss() throws IOException {
+        try (var first = Cluster.of(3).start();
+                var second = Sites.found(Cluster.of(1).set("wal_receiver_timeout", "1h"))) {
+            var follower = follow(second, first);
+            first.nodes().forEach(Node::freeze);
+            Await.condition("the second site is promoted", Cluster.PRIMARY_LIMIT, () -> {
+                try {
+                    return follower.sql(PROMOTE).single().contains("is primary");
+                } catch (HarnessException refused) {
+                    assertThat(refused.getMessage()).contains("wait 5 s").doesNotContain("follow_cluster");
+                    return false;
+                }
+            }, follower::describe);
+            Sites.insert(second, 1);
+            assertThat(follower.log()).contains("WAL when it was last seen");
+            first.killAll();
+        }
+    }
+
+    /** No new login gets through, and the primary has nothing to send for an hour. It answers when it is asked. */
+    @Test
+    @Guards(P2)
+    void anIdleSiteThatOnlyTheStreamReachesIsNotTakenOver() throws IOException {
+        try (var first = Cluster.of(1).set("wal_sender_timeout", "1h").set("autovacuum", "off").start();
+                var second = Sites.found(Cluster.of(1).set("wal_receiver_timeout", "1h"))) {
+            var follower = follow(second, first);
+            int unused = Ports.reserve(1, second.blueprint().home()).getFirst();
+            follower.sql("alter system set pg_replica.other_cluster = 'host=127.0.0.1 port=" + unused + "'");
+            follower.sql("select pg_reload_conf()");
+            Await.condition("no login gets through", LIMIT, () -> problems(follower).toString().contains("refused"),
+                    follower::describe);
+            Await.staysTrue("the stream counts", LONG_SILENCE,
+                    () -> follower.sql("select state from pg_replica.status()").single().equals("following"),
+                    follower::describe);
+            assertThatThrownBy(() -> follower.sql(PROMOTE)).hasMessageContaining("may still receive WAL");
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aStandbyClusterTriesAndComparesItsOwnNodes() throws IOException {
+        try (var first = Cluster.of(1).start(); var second = Sites.found(3)) {
+            var asked = follow(second, first);
+            var other = second.nodes().getLast();
+            Await.condition("check() has compared all nodes", LIMIT, () -> problems(asked).isEmpty() && asked
+                    .sql("select value from pg_replica.check() where setting = 'differences between nodes'").single()
+                    .equals("none; compared: n1, n2, n3"), () -> problems(asked) + second.describe());
+
+            var rules = Files.readString(other.files().hba());
+            other.reconfigure(Map.of("statement_timeout", "1h"));
+            Files.writeString(other.files().hba(), "host replication all all reject\n" + rules);
+            other.sql("select pg_reload_conf()");
+            awaitProblems(asked, "connection to " + other, "statement_timeout");
+            var attention = "select coalesce(attention, '') from pg_replica.members() where node = '" + other + "'";
+            Await.condition("the overview names it", LIMIT,
+                    () -> asked.sql(attention).single().startsWith("if it is promoted, "), second::describe);
+
+            other.stop();
+            other.launchedBy(Habits.atHome(other)).start();
+            Recipe.in("upgrades.md", "Upgrade a standby cluster").getFirst().followOn(second, other);
+
+            first.killAll();
+            awaitProblems(asked, "other cluster", "connection to " + other);
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void serversThatRefuseForOneCauseHaveOneRow() throws IOException {
+        try (var first = Cluster.of(3).start(); var second = Sites.found(1)) {
+            var follower = follow(second, first);
+            for (var node : first.others(first.awaitPrimary())) {
+                Files.writeString(node.files().hba(),
+                        "host all " + Blueprint.REPLICATION + " all reject\n" + Files.readString(node.files().hba()));
+                node.sql("select pg_reload_conf()");
+            }
+            var rows = "select value from pg_replica.check() where not ok";
+            Await.condition("one row names both", LIMIT,
+                    () -> follower.sql(rows).column(0).toString().matches("\\[[\\d.]+:\\d+, [\\d.]+:\\d+]")
+                            && problems(follower).size() == 1,
+                    () -> problems(follower).toString());
+        }
+    }
+
+    private static Node follow(Cluster second, Cluster first) throws IOException {
+        first.awaitPrimary().sql("create extension if not exists pg_replica");
+        Sites.name(second, "host=a1,a2,a3", first);
+        Sites.follow("Start the standby cluster", 0, second);
+        Sites.awaitFollowing(second, first);
+        return second.nodes().getFirst();
+    }
+
+    private static List<String> problems(Node node) {
+        return node.sql("select setting || ': ' || problem from pg_replica.check() where not ok").column(0);
+    }
+
+    private static void awaitProblems(Node node, String one, String another) {
+        Await.condition("check() reports " + one + " and " + another, LIMIT, () -> {
+            var said = problems(node).toString();
+            return said.contains(one + ": ") && said.contains(another + ": ");
+        }, () -> problems(node).toString());
+    }
+}
