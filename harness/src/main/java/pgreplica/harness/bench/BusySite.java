@@ -68,16 +68,11 @@ public final class BusySite implements AutoCloseable {
                 .set("shared_buffers", Math.max(128, 48 + pages / 60) + "MB");
         build.ifPresent(builder::build);
         cluster = plan.storage().of(builder).start();
-        try {
-            if (pages > 0) sql(calm(), BusyClients.table(pages));
-        } catch (RuntimeException failure) {
-            try (cluster) {
-                throw failure;
-            }
-        }
     }
 
     public Result measure(Case event) {
+        // Updates move rows to adjacent pages, whose writes the kernel merges. Later runs would be easier.
+        if (pages > 0) sql(calm(), "drop table if exists big; " + BusyClients.table(pages));
         sql(calm(), "checkpoint");
         cluster.others(calm()).forEach(standby -> sql(standby, "checkpoint"));
         // A shutdown fills what is left of the segment, so that must not depend on the runs before.
