@@ -73,6 +73,7 @@ look(PgrHttpFacts *facts, uint8 bits)
 	facts->node = "n1";
 	facts->version = facts->server_version = "1.0.0";
 	facts->sync_mode = "off";
+	facts->cluster_id = bits & 2 ? "c1" : "";
 	facts->recovering = bits & 1;
 	facts->fence_open = bits & 2;
 	facts->streaming = bits & 4;

@@ -70,6 +70,8 @@ put_facts(PgrWriter *to, const PgrHttpFacts *facts)
 	pgr_put_text(to, facts->version);
 	pgr_put_text(to, facts->server_version);
 	pgr_put_text(to, facts->sync_mode);
+	pgr_put_text(to, facts->cluster_id);
+	pgr_put_i64(to, facts->started_us);
 	pgr_put_i64(to, facts->now_ms);
 	pgr_put_u8(to, facts->stopping);
 	pgr_put_u8(to, facts->recovering);

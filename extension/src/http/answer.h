@@ -17,7 +17,9 @@ typedef struct PgrHttpFacts
 	const char *version;
 	const char *server_version;
 	const char *sync_mode;
-	int64 now_ms; /* by the wall clock, since 1970 */
+	const char *cluster_id; /* empty unless this is a primary that can commit */
+	int64 started_us;		/* pg_postmaster_start_time(), since 1970 */
+	int64 now_ms;			/* by the wall clock, since 1970 */
 
 	bool stopping;
 	bool recovering; /* a standby, or one that is still starting */

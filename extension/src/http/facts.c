@@ -15,6 +15,7 @@
 #include "replication/syncrep.h"
 #include "replication/walreceiver.h"
 #include "utils/guc.h"
+#include "utils/timestamp.h"
 
 #include "assistant/assistant.h"
 #include "base/clock.h"
@@ -107,6 +108,17 @@ look_at_standby(PgrHttpFacts *facts)
 												   : 0;
 }
 
+/* A no must not wait for the published tables, so only a server that can commit reads them. */
+static void
+look_at_identity(PgrHttpFacts *facts)
+{
+	PgrTable status;
+	bool known = !facts->recovering && pgr_fence_is_open() && pgr_table_find("status", &status) && status.n_rows > 0;
+
+	facts->cluster_id = known ? pgr_table_value(&status, 0, "cluster_id") : "";
+	facts->started_us = PgStartTime + (POSTGRES_EPOCH_JDATE - UNIX_EPOCH_JDATE) * USECS_PER_DAY;
+}
+
 void
 pgr_http_look(PgrHttpFacts *facts)
 {
@@ -134,6 +146,7 @@ pgr_http_look(PgrHttpFacts *facts)
 		look_at_standby(facts);
 	else
 		facts->replayed_lsn = facts->flushed_lsn = GetFlushRecPtr(&facts->timeline);
+	look_at_identity(facts);
 
 	/* Last: a lease that ends meanwhile has ended. */
 	look_at_fence(facts);

@@ -38,7 +38,7 @@ public final class HttpCodec {
     }
 
     private static Facts facts(ByteReader in) {
-        return new Facts(new Facts.Names(text(in), text(in), text(in), text(in)), in.i64(),
+        return new Facts(new Facts.Names(text(in), text(in), text(in), text(in), text(in), in.i64()), in.i64(),
                 new Facts.Server(in.bool(), in.bool(), in.bool(), in.bool(), in.bool(), in.bool(), in.i64(), in.i64()),
                 new Facts.Wal(in.i64(), new Lsn(in.i64()), new Lsn(in.i64()), in.i64()),
                 new Facts.Worker(in.bool(), in.i64(), in.i64(), in.i64()), in.i64(), tables(in));

@@ -16,7 +16,13 @@ public record Facts(Names names, long nowMillis, Server server, Wal wal, Worker 
         if (!tables.containsKey("findings")) checkAgeMillis = -1;
     }
 
-    public record Names(String node, String version, String serverVersion, String syncMode) {}
+    /**
+     * @param clusterId     empty unless this is a primary that can commit
+     * @param startedMicros pg_postmaster_start_time(), since 1970. A client tells by it whether the port belongs to the
+     *                      server of its session
+     */
+    public record Names(String node, String version, String serverVersion, String syncMode, String clusterId,
+            long startedMicros) {}
 
     /**
      * @param recovering  it is a standby, or still starting

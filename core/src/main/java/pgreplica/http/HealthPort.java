@@ -47,6 +47,10 @@ public record HealthPort(Verdict verdict, Verdict readable, Facts facts, Page pa
         json.raw(", \"replayed_lsn\": ").text(wal.replayed().toString());
         if (standby && wal.lagBytes() >= 0) json.raw(", \"lag_bytes\": ").number(wal.lagBytes());
         if (!standby) json.raw(", \"lease_left_ms\": ").number(facts.server().leaseLeftMillis());
+        if (shown.status() == 200 && !facts.names().clusterId().isEmpty()) {
+            json.raw(", \"cluster_id\": ").text(facts.names().clusterId());
+            json.raw(", \"postmaster_start_us\": ").number(facts.names().startedMicros());
+        }
         if (shown.status() != 200) json.raw(", \"reason\": ").text(Redaction.of(facts).of(shown.reason()));
         return json.raw("}").toString();
     }

@@ -33,7 +33,9 @@ class HealthPortTest {
     }
 
     private String send(String bytes) {
-        var facts = new Facts(new Facts.Names("n1", "1.0.0", "15.1 (\"own\" build)", "quorum"), 1_700_000_000_042L,
+        var names = new Facts.Names("n1", "1.0.0", "15.1 (\"own\" build)", "quorum", standby ? "" : "c1",
+                1_600_000_000_000_007L);
+        var facts = new Facts(names, 1_700_000_000_042L,
                 new Facts.Server(false, standby, true, fenceOpen, standby, standby, 700, 0),
                 new Facts.Wal(3, new Lsn(0x200000001L), new Lsn(-2), standby ? 16 : 0),
                 new Facts.Worker(workerAlive, 5, 1, 412), 61_500, tables);
@@ -88,17 +90,18 @@ class HealthPortTest {
         assertThat(get("/primary")).isEqualTo("""
                 HTTP/1.1 200 OK\r
                 Content-Type: application/json\r
-                Content-Length: 150\r
+                Content-Length: 211\r
                 Cache-Control: no-store\r
                 Connection: close\r
                 \r
                 {"node": "n1", "role": "primary", "state": "primary", "timeline": 3, "flushed_lsn": "2/1", \
-                "replayed_lsn": "FFFFFFFF/FFFFFFFE", "lease_left_ms": 700}
+                "replayed_lsn": "FFFFFFFF/FFFFFFFE", "lease_left_ms": 700, "cluster_id": "c1", \
+                "postmaster_start_us": 1600000000000007}
                 """);
         fenceOpen = false;
         verdict = new Verdict(503, "the lease ran out");
         assertThat(get("/primary")).startsWith("HTTP/1.1 503 ")
-                .contains("\"fenced primary\"", "\"reason\": \"the lease ran out\"}");
+                .contains("\"fenced primary\"", "\"reason\": \"the lease ran out\"}").doesNotContain("cluster_id");
         standby = true;
         assertThat(get("/primary")).contains("\"standby\", \"state\": \"streaming\"", "\"lag_bytes\": 16")
                 .doesNotContain("lease_left_ms");
