@@ -1,0 +1,1 @@
+"""A database backend for Django: "ENGINE": "pg_replica.django"."""

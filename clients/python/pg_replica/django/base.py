@@ -1,0 +1,87 @@
+"""Django's backend for PostgreSQL, with the connections of this library. It uses the driver that Django has chosen."""
+
+from __future__ import annotations
+
+import importlib
+import types
+from typing import Any
+
+from django.db.backends.postgresql import base
+
+from .._login import take
+
+_IS_PSYCOPG2 = base.Database.__name__ == "psycopg2"
+_ours = importlib.import_module("pg_replica." + base.Database.__name__)
+
+
+def _class_for(pool: Any) -> type:
+    """Django makes the pool itself, so its connections do what the pools of pg_replica.psycopg_pool do."""
+    given = pool.connection_class
+
+    def execute(self: Any, query: Any, *args: Any, **kwargs: Any) -> Any:
+        try:
+            return given.execute(self, query, *args, **kwargs)
+        finally:
+            if query == "" and self.broken:  # That is the pool's health check.
+                pool.check()
+
+    bases = (given,) if issubclass(given, _ours.Connection) else (_ours.Connection, given)
+    return type("Connection", bases, {"execute": execute, "pg_replica_pool": pool, "__module__": __name__})
+
+
+class DatabaseWrapper(base.DatabaseWrapper):  # type: ignore[misc]
+    if not _IS_PSYCOPG2:
+        Database = types.SimpleNamespace(**{**vars(base.Database), "connect": _ours.connect})
+
+    _lost_in_commit = False
+    run_on_commit: list[Any]
+
+    @property
+    def pool(self) -> Any:
+        pool = getattr(super(), "pool", None)
+        if pool and not hasattr(pool.connection_class, "pg_replica_pool"):
+            pool.connection_class = _class_for(pool)
+        return pool
+
+    def get_connection_params(self) -> dict[str, Any]:
+        """The option conninfo has a URL. The pool has an argument of that name, so the URL is taken apart."""
+        parameters: dict[str, Any] = super().get_connection_params()
+        url = parameters.pop("conninfo", "")
+        if _IS_PSYCOPG2:
+            return dict(_ours.arguments(**{"dsn": url, **parameters}))
+        for name in ("http_port", "resolve_timeout"):
+            url, parameters[name] = take(name, url, parameters)
+        return {**base.Database.conninfo.conninfo_to_dict(url), **parameters}
+
+    def connect(self) -> None:
+        self._lost_in_commit = False
+        super().connect()
+
+    def commit(self) -> None:
+        committed = False
+        try:
+            super().commit()
+            committed = True
+        finally:
+            self._lost_in_commit = bool(getattr(self.connection, "lost_commit", None))
+            if self._lost_in_commit and not committed:
+                self.run_on_commit = []
+
+    def set_autocommit(self, autocommit: bool, *args: Any, **kwargs: Any) -> None:
+        """atomic() ends with this. After a lost commit it must not connect, since an error would hide the outcome."""
+        if not (autocommit and self._lost_in_commit):
+            super().set_autocommit(autocommit, *args, **kwargs)
+            return
+        hooks, self._lost_in_commit = self.run_on_commit, False
+        self.close()  # This forgets the hooks of on_commit().
+        self.run_on_commit = hooks
+        self.run_commit_hooks_on_set_autocommit_on = False
+        self.run_and_clear_commit_hooks()
+
+    def close(self) -> None:
+        """Without health checks, each dead connection in the pool would fail one more request."""
+        pool = getattr(self.connection, "pg_replica_pool", None)
+        is_dead = pool and self.connection.broken
+        super().close()
+        if pool and is_dead and not pool.closed:
+            pool.check()

@@ -1,0 +1,101 @@
+import asyncio
+import faulthandler
+import os
+import threading
+
+import psycopg
+import psycopg2
+import pytest
+from fakes import Cluster, wait_until
+
+import pg_replica.asyncpg
+import pg_replica.psycopg
+import pg_replica.psycopg2
+from pg_replica import _cluster, _login
+
+
+@pytest.fixture(autouse=True)
+def quick_and_clean(monkeypatch):
+    for name in [name for name in os.environ if name.startswith("PG")]:
+        monkeypatch.delenv(name)
+    monkeypatch.setattr(_cluster, "CALM_SECONDS", 0.02)
+    monkeypatch.setattr(_login, "_clusters", {})
+    _login.warn_once.cache_clear()
+    # What goes wrong here mostly waits for ever.
+    faulthandler.dump_traceback_later(60, exit=True, file=2)
+    yield
+    # A watcher of this test must not log in the next one.
+    for each in _login._clusters.values():
+        each._sessions.clear()
+    wait_until(lambda: all(thread.name != "pg_replica" for thread in threading.enumerate()))
+    faulthandler.cancel_dump_traceback_later()
+
+
+@pytest.fixture
+def cluster():
+    cluster = Cluster()
+    yield cluster
+    cluster.close()
+
+
+@pytest.fixture
+def other():
+    cluster = Cluster()
+    yield cluster
+    cluster.close()
+
+
+@pytest.fixture
+def warnings(caplog):
+    return lambda: [record.getMessage() for record in caplog.records if record.name == "pg_replica"]
+
+
+class Driver:
+    """One way to connect, behind blocking calls."""
+
+    def __init__(self, name):
+        self.name, self.connections = name, []
+        self.run = (loop := asyncio.new_event_loop()).run_until_complete
+        self.loop = loop
+        self.lost = {"psycopg2": psycopg2.OperationalError, "asyncpg": Exception}.get(name, psycopg.OperationalError)
+
+    def connect(self, url="", **options):
+        if self.name == "asyncpg":
+            connection = self.run(pg_replica.asyncpg.connect(url, **options))
+        elif self.name == "async":
+            connection = self.run(pg_replica.psycopg.AsyncConnection.connect(url, **options))
+        else:
+            connection = getattr(pg_replica, self.name).connect(url, **options)
+        self.connections.append(connection)
+        return connection
+
+    def call(self, result):
+        return self.run(result) if asyncio.iscoroutine(result) else result
+
+    def execute(self, connection, sql):
+        target = connection if self.name == "asyncpg" else connection.cursor()
+        self.call(target.execute(sql))
+        return target
+
+    def port(self, connection):
+        """Asks the server, so it also shows that the connection works."""
+        if self.name == "asyncpg":
+            return self.run(connection.fetchval("SELECT port"))
+        return self.call(self.execute(connection, "SELECT port").fetchone())[0]
+
+    def close(self):
+        while self.connections:
+            connection = self.connections.pop()
+            self.call(connection.terminate() if self.name == "asyncpg" else connection.close())
+        self.run(asyncio.sleep(0))
+
+
+def _driver(request):
+    driver = Driver(request.param)
+    yield driver
+    driver.close()
+    driver.loop.close()
+
+
+driver = pytest.fixture(params=["psycopg", "async", "psycopg2", "asyncpg"], name="driver")(_driver)
+libpq = pytest.fixture(params=["psycopg", "async", "psycopg2"], name="libpq")(_driver)

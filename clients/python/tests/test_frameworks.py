@@ -1,0 +1,183 @@
+"""Pools, SQLAlchemy and Django."""
+
+import asyncio
+import contextlib
+import itertools
+
+import django
+import psycopg
+import psycopg2.pool
+import psycopg_pool
+import pytest
+import sqlalchemy
+from django.conf import settings
+from django.db import DatabaseError, OperationalError, connections, transaction
+from django.db.utils import ConnectionHandler
+from fakes import wait_until
+
+import pg_replica.psycopg
+import pg_replica.psycopg2
+import pg_replica.psycopg_pool
+from pg_replica import _login
+
+settings.configure(USE_TZ=True, TIME_ZONE="UTC")
+django.setup()
+_aliases = itertools.count()
+
+with_check = pytest.mark.skipif(not hasattr(psycopg_pool.ConnectionPool, "check_connection"), reason="an old pool")
+with_django_pool = pytest.mark.skipif(django.VERSION < (5, 1), reason="Django has no pool yet")
+with_sqlalchemy_2 = pytest.mark.skipif(sqlalchemy.__version__ < "2", reason="SQLAlchemy 1.4")
+
+
+@pytest.mark.parametrize("checks", [False, pytest.param(True, marks=with_check)])
+def test_a_pool_drops_all_dead_connections_at_the_first(cluster, checks):
+    """With check=, psycopg_pool's own pool would sleep for more than its timeout."""
+    options = {"check": psycopg_pool.ConnectionPool.check_connection} if checks else {}
+    with pg_replica.psycopg_pool.ConnectionPool(cluster.url(), min_size=8, timeout=10, open=False, **options) as pool:
+        pool.wait()
+        cluster.freeze_and_promote()
+        with (
+            contextlib.nullcontext() if checks else pytest.raises(psycopg.OperationalError),
+            pool.connection() as first,
+        ):
+            first.execute("SELECT 1")
+        for _ in range(8):
+            with pool.connection() as connection:
+                connection.execute("SELECT 1")
+
+
+@pytest.mark.parametrize("checks", [False, pytest.param(True, marks=with_check)])
+def test_an_async_pool_drops_all_dead_connections_at_the_first(cluster, checks):
+    async def use():
+        options = {"check": psycopg_pool.AsyncConnectionPool.check_connection} if checks else {}
+        pool = pg_replica.psycopg_pool.AsyncConnectionPool(cluster.url(), min_size=8, timeout=10, open=False, **options)
+        async with pool:
+            await pool.wait()
+            cluster.freeze_and_promote()
+            with contextlib.nullcontext() if checks else pytest.raises(psycopg.OperationalError):
+                async with pool.connection() as first:
+                    await first.execute("SELECT 1")
+            for _ in range(8):
+                async with pool.connection() as connection:
+                    await connection.execute("SELECT 1")
+
+    asyncio.run(use())
+
+
+@with_check
+def test_the_control_is_psycopg_pools_own_pool(cluster):
+    check = psycopg_pool.ConnectionPool.check_connection
+    with psycopg_pool.ConnectionPool(cluster.plain_url(), min_size=8, open=False, check=check) as pool:
+        pool.wait()
+        cluster.crash_and_promote()
+        pytest.raises(psycopg_pool.PoolTimeout, pool.getconn, 0.5)
+
+
+def test_a_pool_of_psycopg2(cluster):
+    pool = psycopg2.pool.ThreadedConnectionPool(1, 1, **pg_replica.psycopg2.arguments(cluster.url()))
+    cluster.lose_commit = "after"
+    for _ in range(2):
+        with pool.getconn() as connection:
+            connection.cursor().execute("INSERT")
+        pool.putconn(connection)
+    pool.closeall()
+    assert len(cluster.committed) == 2
+
+
+@pytest.mark.parametrize("driver", [pytest.param("psycopg", marks=with_sqlalchemy_2), "psycopg2"])
+@pytest.mark.parametrize(
+    ("when", "refusal", "error"),
+    [("after", None, None), ("before", None, "OperationalError"), ("after", "42501", "DatabaseError")],
+)
+def test_sqlalchemy(cluster, driver, when, refusal, error):
+    def pay():
+        with engine.begin() as connection:
+            connection.execute(sqlalchemy.text("INSERT"))
+
+    connect = getattr(pg_replica, driver).connect
+    engine = sqlalchemy.create_engine(
+        f"postgresql+{driver}://", creator=lambda: connect(cluster.url()), pool_pre_ping=True
+    )
+    cluster.lose_commit, cluster.refusal = when, refusal
+    assert pytest.raises(sqlalchemy.exc.DBAPIError, pay).typename == error if error else pay() is None
+    pay()
+    engine.dispose()
+    assert len(cluster.committed) == 1 + (when == "after")
+
+
+@pytest.fixture
+def database(cluster):
+    def configure(pool=None, **more):
+        options = {"conninfo": cluster.url(), **({"pool": pool} if pool else {})}
+        given = {"ENGINE": "pg_replica.django", "NAME": "app", "OPTIONS": options, **more}
+        connections[alias] = ConnectionHandler({"default": {}, alias: given})[alias]
+        return connections[alias]
+
+    alias = f"test{next(_aliases)}"
+    yield configure
+    connections[alias].close()
+    getattr(connections[alias], "close_pool", lambda: None)()
+
+
+def pay(database, hooks):
+    def hook():
+        database.cursor().execute("SELECT 1")
+        hooks.append("ran")
+
+    with transaction.atomic(database.alias), transaction.atomic(database.alias):
+        database.cursor().execute("INSERT")
+        transaction.on_commit(hook, database.alias)
+
+
+@pytest.mark.parametrize("pool", [None, pytest.param({"min_size": 2}, marks=with_django_pool)])
+@pytest.mark.parametrize(
+    ("when", "refusal", "error"),
+    [("after", None, None), ("before", None, OperationalError), ("after", "42501", DatabaseError)],
+)
+def test_django_runs_on_commit_for_what_is_committed_and_goes_on(cluster, database, pool, when, refusal, error):
+    database, hooks = database(pool), []
+    cluster.lose_commit, cluster.refusal = when, refusal
+    assert pytest.raises(error, pay, database, hooks).type is error if error else pay(database, hooks) is None
+    assert len(hooks) == (error is None)
+    pay(database, hooks)
+    assert len(hooks) == 1 + (error is None) and database.get_autocommit()
+
+
+def test_django_does_not_hide_08007_behind_a_failed_login(cluster, database, monkeypatch):
+    monkeypatch.setattr(_login, "PATIENCE_SECONDS", 0)
+    monkeypatch.setattr(cluster, "promote", lambda _: setattr(cluster, "primary", None))
+    database = database(OPTIONS={"conninfo": cluster.url() + "&resolve_timeout=1"})
+    cluster.lose_commit = "after"
+    assert pytest.raises(DatabaseError, pay, database, []).type is DatabaseError
+
+
+def test_django_without_autocommit_runs_no_hook_of_a_lost_transaction(cluster, database):
+    database, hooks = database(), []
+    database.set_autocommit(False)
+    pay(database, hooks)
+    cluster.lose_commit = "before"
+    pytest.raises(OperationalError, database.commit)
+    database.set_autocommit(True)
+    assert not hooks
+
+
+@with_django_pool
+@pytest.mark.parametrize("checks", [False, True])
+def test_djangos_pool_drops_all_dead_connections_at_the_first(cluster, database, checks):
+    database = database({"min_size": 8, "timeout": 10}, CONN_HEALTH_CHECKS=checks)
+    database.pool.open(wait=True)
+    cluster.freeze_and_promote()
+    with contextlib.nullcontext() if checks else pytest.raises(OperationalError):
+        database.cursor().execute("SELECT 1")
+    for _ in range(8):
+        database.close()
+        database.cursor().execute("SELECT 1")
+
+
+def test_django_takes_the_hosts_in_its_own_settings_too(cluster, database):
+    options = {"target_session_attrs": "read-write", "http_port": cluster.http_ports()}
+    ports = ",".join(str(node.port) for node in cluster.nodes)
+    database = database(HOST="127.0.0.1,127.0.0.1,127.0.0.1", PORT=ports, OPTIONS=options)
+    cluster.freeze_and_promote()
+    database.cursor().execute("SELECT 1")
+    wait_until(lambda: cluster.primary.sessions)
