@@ -1,0 +1,291 @@
+package pgreplica
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// Tests change these.
+var (
+	calmTime   = time.Second
+	searchTime = 50 * time.Millisecond
+	patience   = 3 * time.Second
+)
+
+// A session is one connection to a primary. The cluster's mutex guards own and confirmed.
+//
+// Each promotion takes a new timeline, and a node says 200 only while its lease is open. So when a node of the same
+// cluster says 200 on a later timeline, the session's server acknowledges nothing more. Silence alone closes nothing.
+type session struct {
+	// The postmaster's start time as this session has told it, or 0 if it was not asked.
+	started int64
+	// An answer of the session's own server, and whether it is from after the login.
+	own       *answer
+	confirmed bool
+	end       func()
+}
+
+// A server can be promoted anew between an answer and the login, so only a later answer is final.
+func (s *session) isConfirmedBy(a *answer) bool {
+	if s.own != nil {
+		return !s.confirmed && a.ClusterID == s.own.ClusterID && a.node == s.own.node
+	}
+	return a.Started == s.started
+}
+
+func (s *session) sharesClusterWith(a *answer) bool {
+	return s.own != nil && a.ClusterID == s.own.ClusterID
+}
+
+// A cluster has the sessions of one list of hosts.
+type cluster struct {
+	nodes  []node
+	dial   pgconn.DialFunc
+	lookup pgconn.LookupFunc
+
+	mutex sync.Mutex
+	// The ID is empty until a session has shown that the HTTP ports belong to its cluster.
+	id string
+	// While the primary's HTTP port is of no use, logins do not wait for it.
+	unusable              bool
+	askedAt, lackingSince time.Time
+	primary               *answer
+	ips                   map[node][]string
+	sessions              map[*session]bool
+	stopWatching          context.CancelFunc
+}
+
+type clusters struct{ byNodes sync.Map }
+
+func (all *clusters) of(nodes []node, config *pgconn.Config) *cluster {
+	c, _ := all.byNodes.LoadOrStore(fmt.Sprint(nodes), &cluster{
+		nodes: nodes, dial: config.DialFunc, lookup: config.LookupFunc,
+		ips: map[node][]string{}, sessions: map[*session]bool{},
+	})
+	return c.(*cluster)
+}
+
+// search returns the first wanted answer of a primary, and all answers before it. It calls isWanted under the mutex. It
+// also ends the sessions whose server that primary has replaced.
+func (c *cluster) search(ctx context.Context, isWanted func(*answer) bool) (primary *answer, others []*answer) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	c.mutex.Lock()
+	// An answer says nothing about a session that begins after the question.
+	last, sessions := c.primary, slices.Collect(maps.Keys(c.sessions))
+	c.askedAt = time.Now()
+	c.mutex.Unlock()
+
+	accept := func(a *answer) bool {
+		if a == nil {
+			return false
+		}
+		c.mutex.Lock()
+		wanted := a.ClusterID != "" && isWanted(a)
+		c.mutex.Unlock()
+		if wanted {
+			primary = a
+			c.judge(sessions, a)
+		} else {
+			others = append(others, a)
+		}
+		return wanted
+	}
+	if last != nil && accept(ask(ctx, c.dial, last.node, last.ip)) {
+		return primary, others
+	}
+	c.mutex.Lock()
+	c.primary = nil
+	c.mutex.Unlock()
+	for a := range c.askAll(ctx) {
+		if accept(a) {
+			break
+		}
+	}
+	return primary, others
+}
+
+func (c *cluster) askAll(ctx context.Context) <-chan *answer {
+	answers := make(chan *answer)
+	var asking sync.WaitGroup
+	for _, n := range c.nodes {
+		asking.Go(func() {
+			for _, ip := range c.resolve(ctx, n) {
+				asking.Go(func() {
+					select {
+					case answers <- ask(ctx, c.dial, n, ip):
+					case <-ctx.Done():
+					}
+				})
+			}
+		})
+	}
+	go func() {
+		asking.Wait()
+		close(answers)
+	}()
+	return answers
+}
+
+// resolve falls back on the former addresses, because looking up a lost host can take seconds.
+func (c *cluster) resolve(ctx context.Context, n node) []string {
+	limit := answerTime
+	if len(c.ipsOf(n)) == 0 {
+		limit = 2 * time.Second
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if found, err := c.lookup(ctx, n.host); err == nil {
+		ips := slices.Clone(found)
+		for i, each := range ips {
+			if ip, _, err := net.SplitHostPort(each); err == nil {
+				ips[i] = ip
+			}
+		}
+		c.mutex.Lock()
+		c.ips[n] = ips
+		c.mutex.Unlock()
+	}
+	return c.ipsOf(n)
+}
+
+func (c *cluster) ipsOf(n node) []string {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	return c.ips[n]
+}
+
+func (c *cluster) judge(sessions []*session, primary *answer) {
+	var replaced []*session
+	c.mutex.Lock()
+	c.primary, c.lackingSince = primary, time.Time{}
+	for _, s := range sessions {
+		if s.isConfirmedBy(primary) {
+			s.own, s.confirmed = primary, true
+			c.id, c.unusable = primary.ClusterID, false
+		} else if c.sessions[s] && s.sharesClusterWith(primary) && primary.Timeline > s.own.Timeline {
+			c.forgetLocked(s)
+			replaced = append(replaced, s)
+		}
+	}
+	c.mutex.Unlock()
+	for _, s := range replaced {
+		s.end()
+	}
+	if len(replaced) > 0 {
+		slog.Warn(fmt.Sprintf("pg_replica: closed %d connections, because %s is the primary now", len(replaced),
+			primary.node.host))
+	}
+}
+
+func isFailingOver(answers []*answer) bool {
+	return len(answers) > 0 && !slices.ContainsFunc(answers, func(a *answer) bool { return a.isPrimary })
+}
+
+// A finding is what the HTTP ports have told a login.
+type finding struct {
+	primary      *answer
+	asked, heard bool
+}
+
+// find looks for the primary before a login. Only ports that are known to be this cluster's can make a login wait, and
+// all logins together wait for one span of patience.
+func (c *cluster) find(ctx context.Context) finding {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2) // The driver needs time, too.
+		defer cancel()
+	}
+	for {
+		c.mutex.Lock()
+		id, unusable := c.id, c.unusable
+		c.mutex.Unlock()
+		if unusable {
+			return finding{}
+		}
+		primary, others := c.search(ctx, func(a *answer) bool { return id == "" || a.ClusterID == id })
+		if primary != nil || id == "" || !isFailingOver(others) || c.lackingFor() > patience || !sleep(ctx, searchTime) {
+			return finding{primary, true, primary != nil || len(others) > 0 || ctx.Err() != nil}
+		}
+	}
+}
+
+func (c *cluster) lackingFor() time.Duration {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	if c.lackingSince.IsZero() {
+		c.lackingSince = time.Now()
+	}
+	return time.Since(c.lackingSince)
+}
+
+func (c *cluster) watch(s *session) {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	c.sessions[s] = true
+	if c.stopWatching == nil {
+		var ctx context.Context
+		ctx, c.stopWatching = context.WithCancel(context.Background())
+		go c.run(ctx)
+	}
+	// Sessions may be too short for the watcher to see one.
+	if c.unusable && time.Since(c.askedAt) > calmTime {
+		c.askedAt = time.Now()
+		go c.searchFor(s)
+	}
+}
+
+func (c *cluster) searchFor(s *session) {
+	if own, _ := c.search(context.Background(), s.isConfirmedBy); own != nil {
+		c.judge([]*session{s}, own)
+	}
+}
+
+func (c *cluster) forget(s *session) {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	c.forgetLocked(s)
+}
+
+func (c *cluster) forgetLocked(s *session) {
+	if delete(c.sessions, s); len(c.sessions) == 0 && c.stopWatching != nil {
+		c.stopWatching()
+		c.stopWatching = nil
+	}
+}
+
+func (c *cluster) run(ctx context.Context) {
+	isOfInterest := func(a *answer) bool {
+		for s := range c.sessions {
+			if s.sharesClusterWith(a) || s.isConfirmedBy(a) {
+				return true
+			}
+		}
+		return false
+	}
+	for pause := calmTime; sleep(ctx, pause); {
+		pause = calmTime
+		if primary, others := c.search(ctx, isOfInterest); primary == nil && isFailingOver(others) {
+			// In a long outage, the questions of all processes must not keep the remaining nodes busy.
+			pause = min(max(searchTime, c.lackingFor()/50), calmTime/2)
+		}
+	}
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, span time.Duration) bool {
+	select {
+	case <-time.After(span):
+		return ctx.Err() == nil
+	case <-ctx.Done():
+		return false
+	}
+}
