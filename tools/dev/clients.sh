@@ -69,6 +69,17 @@ clients() {
     else
         say "NOT TESTED: the recipes and their recovery times, because the drivers cannot be fetched here"
     fi
+    if need_python; then
+        test_python_of_debian
+        properties+=("-Dpgreplica.python=$PYTHON")
+    else
+        say "NOT TESTED: clients/python, without micromamba, mamba or conda"
+    fi
+    if (need_go && go -C clients/go build -o "$work/go-programs/" ./internal/...); then
+        properties+=("-Dpgreplica.go=$work/go-programs")
+    else
+        say "NOT TESTED: clients/go, whose programs cannot be built here"
+    fi
     if tools/servers "$SERVERS" exporter-bookworm exporter-trixie; then
         properties+=("-Dpgreplica.exporters=$SERVERS")
     else
@@ -77,7 +88,7 @@ clients() {
     say "NOT TESTED: Npgsql, which neither Debian nor conda-forge has"
     # One class at a time, so that no other test runs during the measurement.
     cluster_tests -Dcluster.forks=1 -Dpgreplica.speed=true "${properties[@]}" \
-        -Dtest='DriversTest,ExporterTest,ClientRecipesTest,HaproxyRecipesTest,FollowPrimary*Test'
+        -Dtest='DriversTest,ExporterTest,ClientRecipesTest,HaproxyRecipesTest,FollowPrimary*Test,HttpLibrariesTest'
     commits_in_doubt "${properties[@]}"
     if [ "$EUID" = 0 ] && (servers 17 >/dev/null); then
         quiet_maven -f clients/debezium/pom.xml dependency:build-classpath -Dmdep.outputFile="$work/debezium"

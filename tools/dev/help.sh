@@ -65,6 +65,7 @@ Short stages of the tests. Each run prints their times:
 ./dev compile-tests                   compile the Java tests
 ./dev stages                          how stages are run, shown and remembered; each test is in release-tests or prove
 ./dev wire                            the C host's tests that need no server
+./dev libraries                       the linters of clients/python and clients/go, and their tests without servers
 ./dev containers                      the container image's entrypoint, without an engine
 ./dev first-command                   what make and ./dev say without root or tools, and on other systems
 ./dev rebuild                         the library is compiled anew for another server or other flags

@@ -132,6 +132,7 @@ format_files() {
         mapfile -t files < <(sources_in "$language" | among "${@:2}")
         [ ${#files[@]} = 0 ] || "format_$language" "$1" "${files[@]}" || failed=1
     done
+    check_libraries "$@" || failed=1
     return "$failed"
 }
 

@@ -24,7 +24,8 @@ turn_of_code() {
     echo $((${sum%% *} % 18))
 }
 
-SMALL_CHECKS=(alerts chart workflows ansible-lint first-command stages rebuild "arm64 --syntax" "lint c shell" wire)
+SMALL_CHECKS=(alerts chart workflows ansible-lint first-command stages rebuild "arm64 --syntax" "lint c shell" wire
+    libraries)
 SHORT_TWIN="twin --promises 200000 1"
 SHORT_SEARCH="--short --deviations 1 --walks 50 --seed 1"
 # ./dev test-more runs one of these. The first three compile the generated C once more, which costs more than their run.
@@ -233,6 +234,7 @@ stages_of_change() {
         tests=("${tests[@]:0:MOST_CLUSTER_TESTS}")
     fi
     [ -z "${tests[*]}" ] || stage cluster-tests "-Dtest=$(with_commas "${tests[@]}")"
+    [[ ! " ${files[*]}" =~ \ clients/(python|go)/ ]] || stage libraries
     [[ ! " ${files[*]} " =~ (\ clients/|/(clients|proxies|commit-outcome)\.(md|sh)\ |/DriversTest\.java\ ) ]] ||
         stage clients
     ! concerns_arm64 || on_arm64

@@ -32,8 +32,10 @@ class DriversTest {
 
     @Test
     void theProgramsHaveTheLinesOfThePage() throws IOException {
-        var sources = Map.of("Node.js", "node/test/writers.js", "Go", "recipes/with_pgx.go",
-                "SQLAlchemy", "recipes/with_sqlalchemy.py", "Django", "recipes/with_django.py",
+        var sources = Map.of("Node.js", "node/test/writers.js", "Go", "go/internal/writers/main.go",
+                "Go without the library", "recipes/with_pgx.go",
+                "SQLAlchemy without the library", "recipes/with_sqlalchemy.py",
+                "Django without the library", "recipes/with_django.py",
                 "Rails", "recipes/with_rails.rb");
         for (var source : sources.entrySet()) {
             assertThat(Files.readAllLines(CLIENTS.resolve(source.getValue())).stream().map(String::strip))

@@ -1,6 +1,7 @@
 package pgreplica.clustertests.clients;
 
 import java.io.IOException;
+import java.nio.file.Path;
 import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
@@ -32,6 +33,9 @@ final class Payers implements AutoCloseable {
                         "-XX:TieredStopAtLevel=1", "-cp", System.getProperty("java.class.path"),
                         JavaPayers.class.getName(), PrintedClients.blocks(PAGE, "Java").getFirst()),
                 new Row("Node.js", true, "pgreplica.node", "node", node + "/test/payers.js"),
+                new Row("Python", true, "pgreplica.python", System.getProperty("pgreplica.python"), "-B",
+                        Path.of("../clients/python/tests/payers.py").toAbsolutePath().toString()),
+                new Row("Go", true, "pgreplica.go", System.getProperty("pgreplica.go") + "/payers"),
                 new Row("loop", false, "pgreplica.drivers", drivers, "python3", "-uc", loopOfTheManual()));
     }
 

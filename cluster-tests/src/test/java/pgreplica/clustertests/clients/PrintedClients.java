@@ -105,7 +105,7 @@ public final class PrintedClients implements AutoCloseable {
         python("HAProxy", withAddresses(blocks("proxies.md", "Clients of HAProxy").getFirst()));
         pgbouncer("PgBouncer behind HAProxy", blocks("proxies.md", "PgBouncer").stream()
                 .map(block -> block.replace("5000", ports.getFirst().toString())).toList(), ports.get(1));
-        asyncpg(withAddresses(blocks("asyncpg").getFirst()));
+        asyncpg(withAddresses(blocks("asyncpg without the library").getFirst()));
         hikari("JDBC through HAProxy", blocks("JDBC without the library").getFirst() + "&sslmode=disable", "");
         if (NODE != null) postgresJs();
         return List.copyOf(names);
