@@ -34,6 +34,38 @@ import pgreplica.harness.run.ServerCopy;
 @Tag("cluster")
 @Tag("long")
 public class FormerReleaseTest {
+    /** The former release makes no trial when it is asked for one, and asks for none. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    @Guards(P11)
+    void aMixedClusterRestartsWithNewOptions(boolean primaryIsNew) throws IOException {
+        var former = buildNamedBy("PGREPLICA_FORMER");
+        try (var cluster = Cluster.of(3).configInside().syncMode("quorum").untraced().create()) {
+            cluster.install(former);
+            cluster.startAll();
+            var first = cluster.awaitWhole().awaitPrimary();
+            first.sql("create extension if not exists pg_replica");
+            cluster.install(ServerCopy.builtFor(first.version()).orElseThrow());
+            var upgraded = cluster.others(first).getFirst();
+            upgraded.restart();
+            cluster.awaitWhole();
+            var primary = primaryIsNew ? upgraded : first;
+            if (primaryIsNew) Checks.switchOver(first, upgraded);
+            cluster.awaitWhole();
+            assertThat(primary.sql("select count(distinct version) from pg_replica.members()").single()).isEqualTo("2");
+
+            for (var node : cluster.nodes()) {
+                node.sql("alter system set pg_replica.conninfo_options = 'sslmode=prefer'");
+                node.sql("select pg_reload_conf()");
+            }
+            primary.sql("postgres", "select pg_replica.restart(all_servers => true)",
+                    Cluster.PRIMARY_LIMIT.multipliedBy(2));
+            cluster.awaitPrimaryOtherThan(primary);
+            for (var node : cluster.awaitWhole().nodes())
+                assertThat(node.sql("show pg_replica.conninfo_options").single()).isEqualTo("sslmode=prefer");
+        }
+    }
+
     @ParameterizedTest
     @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_6_0", "PGREPLICA_1_5_0", "PGREPLICA_1_4_0",
             "PGREPLICA_1_3_0", "PGREPLICA_1_2_0", "PGREPLICA_1_1_0", "PGREPLICA_1_0_0"})
