@@ -101,3 +101,17 @@ def test_the_limit_of_an_error_after_a_commit_that_has_succeeded(cluster, connec
 
     asyncio.run(pay())
     assert cluster.committed
+
+
+@pytest.mark.parametrize(
+    ("url", "hosts", "ports"),
+    [
+        ("postgresql://app:a%40b@db1,db2/app", "db1,db2", None),
+        ("postgresql://db1,db2:5433/app", "db1,db2", "5432,5433"),
+        ("postgresql://[fd00::1]:6,[fe80::1%25eth0]/app", "fd00::1,fe80::1%eth0", "6,5432"),
+        ("postgresql:///app?host=db1,db2&port=6", "db1,db2", "6"),
+    ],
+)
+def test_the_hosts_of_a_url(url, hosts, ports):
+    found = pg_replica.asyncpg._parameters(url, {})
+    assert (found["host"], found["port"]) == (hosts, ports)

@@ -263,7 +263,8 @@ class HttpLibrariesTest {
     @Guards(P11)
     void withTheFormerReleaseTheDriverStillFollowsACrash(Language language) throws Exception {
         var command = language.writers();
-        try (var cluster = calm(Cluster.of(3)).build(FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER")).start()) {
+        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
+        try (var cluster = calm(Cluster.of(3)).build(former).untraced().start()) {
             var url = prepare(cluster, "node") + "&http_port=" + openHttpPorts(cluster);
             followsACrash(cluster, command, url, "1.8.0 or later");
         }
