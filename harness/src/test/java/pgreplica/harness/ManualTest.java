@@ -63,9 +63,15 @@ class ManualTest {
         lines.removeIf(line -> line.startsWith("#"));
         assertThat(lines).isNotEmpty();
         for (var line : lines) {
-            var words = List.of(line.split(" "));
-            assertThat(anchors(ROOT.resolve(words.getFirst()))).as(words.getFirst())
-                    .containsAll(words.subList(1, words.size()));
+            var parts = line.split(" ", 2);
+            var page = ROOT.resolve(parts[0]);
+            if (parts[1].startsWith("\"")) {
+                var text = Files.readString(page);
+                assertThat(text.contains("# " + parts[1].replace("\"", "")) || text.contains(parts[1])).as(line)
+                        .isTrue();
+            } else {
+                assertThat(anchors(page)).as(parts[0]).contains(parts[1].split(" "));
+            }
         }
     }
 
