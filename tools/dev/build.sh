@@ -97,6 +97,23 @@ build_extension() {
     put "$out" extension/pg_replica.control extension/sql/*.sql "$out/extension/pg_replica.so"
 }
 
+# Writes build/compile_commands.json, from which an editor learns how each C file of the extension is compiled.
+write_compile_commands() {
+    local file=$BUILD/compile_commands.json command source separator='['
+    [[ ! -f $file || -n $(find extension/Makefile extension/src "$BUILD/SERVER" ! -name '*.[ch]' -newer "$file") ]] ||
+        return 0
+    # shellcheck disable=SC2016 # The variables are make's.
+    command=$(make_extension "$BUILD" "$PG_CONFIG" --eval='command: ; @: $(info $(COMPILE.c))' command |
+        sed 's/["\\]/\\&/g')
+    for source in "$ROOT"/extension/src/{,*/}*.c; do
+        printf '%s\n{"directory": "%s", "file": "%s", "command": "%s %s"}' \
+            "$separator" "$BUILD/extension" "$source" "$command" "$source"
+        separator=,
+    done >"$file.new"
+    printf '\n]\n' >>"$file.new"
+    mv -f "$file.new" "$file"
+}
+
 # Two commands at a time take turns here, and in build.
 translate() {
     need_java
@@ -114,6 +131,7 @@ build() {
     (
         flock 9
         build_extension "$BUILD" "$PG_CONFIG"
+        write_compile_commands
     ) 9>"$BUILD/lock"
 }
 
