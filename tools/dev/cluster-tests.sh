@@ -105,6 +105,8 @@ cluster_tests() {
         fetch_managers || true
     [ "$excluded$groups" != none ] || [[ ${properties[*]} == *-Dtest=* && ${properties[*]} != *Ansible* ]] ||
         fetch_for_ansible_hosts || say "NOT TESTED: the Ansible role, whose packages cannot be fetched here"
+    [ "$excluded$groups" != none ] || [[ ${properties[*]} == *-Dtest=* && ${properties[*]} != *Production* ]] ||
+        fetch_for_production_hosts || true
     if [ "$version" = 17 ] && [ -z "$groups" ] && ! (tools/servers "$SERVERS" 17-libc); then
         say "NOT TESTED: servers with two versions of libc, of which the other cannot be fetched here"
     fi

@@ -207,6 +207,17 @@ fetch_managers() {
         mv "$into.new" "$into"
 }
 
+# Packages for the machines that follow the production checklist, in build/production-hosts.
+fetch_for_production_hosts() {
+    local into=$BUILD/production-hosts
+    [ ! -d "$into" ] || return 0
+    say "fetching a firewall, pgBackRest, Prometheus and tcpdump for a test"
+    mkdir -p "$into.new/partial" && update_package_lists &&
+        apt-get install -qq -y --no-install-recommends --download-only --reinstall -o Dir::Cache::archives="$into.new" \
+            curl nftables pgbackrest prometheus tcpdump >&2 &&
+        mv "$into.new" "$into"
+}
+
 # Installs a browser for the tests of the health port's page.
 need_browser() {
     { command -v chromium && command -v chromedriver; } >/dev/null ||

@@ -14,6 +14,7 @@ import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Machine;
+import pgreplica.clustertests.support.Readme;
 import pgreplica.harness.Await;
 
 /** The section "TLS" of ansible.md. A certificate is recognized by its organization. */
@@ -30,6 +31,20 @@ class AnsibleTlsTest extends OnAnsibleHosts {
             asRoot(host, "install -m 644 ca.crt /etc/ssl/nodes.crt");
             issue(host, host.name(), "first");
         }
+    }
+
+    @Test
+    @Guards({P11, P12})
+    void thePrintedInventoryMakesTheChoicesOfTheReadme() throws IOException {
+        inventory = printedInventory();
+
+        succeeds(playbook);
+
+        for (var line : Readme.installation().settings()) {
+            var setting = line.replace("'", "").split(" = ");
+            assertThat(onAll("show " + setting[0])).containsOnly(setting[1]);
+        }
+        raftIsEncrypted();
     }
 
     /** The founder has a certificate that the inventory does not name, db2 has Debian's, and the witness no TLS. */

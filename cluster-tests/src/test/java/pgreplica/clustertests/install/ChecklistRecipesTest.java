@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -24,11 +25,11 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
 
-/** The recipes of production-checklist.md. */
+/** The drill of production-checklist.md in maintenance mode, and the recipes that go with it. */
 @Tag("cluster")
 @Tag("long")
 class ChecklistRecipesTest {
-    private static final String PAGE = "production-checklist.md";
+    private static final String PAGE = "operations.md";
 
     @Test
     @Guards({P3, P11})
@@ -38,7 +39,9 @@ class ChecklistRecipesTest {
             var directory = Files.createDirectory(cluster.blueprint().home().resolve("drill"));
             var paused = Recipe.in(PAGE, "Start without automatic failover");
             paused.getFirst().followOn(cluster, first);
-            var drill = start("Run a failover drill", cluster, directory);
+            var steps = Recipe.blocksIn("production-checklist.md", "9. Run a failover drill");
+            var drill = start(Stream.concat(steps.getFirst().stream(), steps.getLast().stream()).toList(), cluster,
+                    directory);
             try {
                 awaitCommits(first);
                 first.kill();
@@ -72,17 +75,17 @@ class ChecklistRecipesTest {
             back.followOn(cluster, first);
             assertThat(first.isWritable()).isTrue();
 
-            assertThat(start("Report a bug", cluster, directory).join())
+            assertThat(start(Recipe.blocksIn("support.md", "Report a bug").getFirst(), cluster, directory).join())
                     .contains("PostgreSQL", "cluster_id", "lag_bytes", "pg_replica.sync_mode", "restart_lsn")
                     .doesNotContain("ERROR", cluster.blueprint().passwords().replication(),
                             Files.readString(first.files().secret()).strip());
         }
     }
 
-    /** Runs the section's commands in one shell on the primary, and gives their output. */
-    private static CompletableFuture<String> start(String heading, Cluster cluster, Path directory) throws IOException {
+    /** Runs the commands in one shell on the primary, and gives their output. */
+    private static CompletableFuture<String> start(List<String> commands, Cluster cluster, Path directory) {
         var node = cluster.awaitPrimary();
-        var script = "cd " + directory + "\n" + String.join("\n", Recipe.blocksIn(PAGE, heading).getFirst());
+        var script = "cd " + directory + "\n" + String.join("\n", commands);
         var environment = Map.of("URL", cluster.uri(), "PGHOST", node.files().socket().toString(), "PGPORT",
                 String.valueOf(node.spec().port()), "PGUSER", "postgres");
         return CompletableFuture.supplyAsync(() -> Exec

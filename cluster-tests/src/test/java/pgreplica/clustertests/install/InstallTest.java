@@ -13,13 +13,14 @@ import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Machine;
 import pgreplica.clustertests.support.OnMachines;
+import pgreplica.clustertests.support.Readme;
 import pgreplica.clustertests.support.Recipe;
 import pgreplica.harness.Await;
 
 /** The installation with found() and join() on real servers, line by line from README and the manual. */
 @Tag("cluster")
 class InstallTest extends OnMachines {
-    /** Runs README's commands on hosts with systemd, through a failover. Mistakes on the way change nothing. */
+    /** README's commands, with the default settings, through a failover. Mistakes on the way change nothing. */
     @Test
     @Guards(P11)
     @Tag("turn")
@@ -27,27 +28,26 @@ class InstallTest extends OnMachines {
         assumeThisIsADebianWithItsServer();
         startMachinesWithSystemd();
         offerPackage();
-        var section = Recipe.blocksIn("../README.md", "Install").stream().map(List::getFirst).toList();
-        assertThat(section).as("blocks of the section").hasSize(9);
+        var readme = Readme.installation();
         var db1 = machines.getFirst();
-        for (var machine : machines) installPackage(machine, section.get(0));
+        for (var machine : machines) installPackage(machine, readme.install());
         asPostgres(db1, "createdb old && psql -d old -c 'create table old as select generate_series(1, 1000)'");
-        mistakesOfWhoeverFounds(db1, section.get(1));
+        mistakesOfWhoeverFounds(db1, readme.found());
         append(db1, "postgresql.conf", List.of("listen_addresses = '127.0.0.1'"));
 
-        var answer = asPostgres(db1, section.get(1));
-        assertThat(asPostgres(db1, section.get(1).replaceAll("-c \"CREATE[^\"]*\"", "")).lines().toList())
+        var answer = asPostgres(db1, readme.found());
+        assertThat(asPostgres(db1, readme.found().replaceAll("-c \"CREATE[^\"]*\"", "")).lines().toList())
                 .as("called again").isEqualTo(answer.lines().skip(1).toList());
         assertThat(answer).endsWith(filledIn("as root:\n\n    systemctl restart postgresql@15-main"));
         var join = answer.lines().filter(line -> line.contains("pg_replica.join")).findFirst().orElseThrow().strip();
-        assertThat(join.replaceAll("'[0-9]+-[0-9]+-[0-9a-f]+-[0-9a-f]+'", "'SECRET'")).isEqualTo(section.get(2));
+        assertThat(join.replaceAll("'[0-9]+-[0-9]+-[0-9a-f]+-[0-9a-f]+'", "'SECRET'")).isEqualTo(readme.join());
         mistakesOfWhoeverJoins(machines.get(1), join);
         asPostgres(machines.get(1), join.replace("')\"", "', discard => true)\""));
         asPostgres(machines.get(2), join);
         var files = filesOf(machines.get(2));
         asPostgres(machines.get(2), join.replaceAll("-c \"CREATE[^\"]*\"", ""));
         assertThat(filesOf(machines.get(2))).as("after the second call").isEqualTo(files);
-        for (var machine : machines.reversed()) asRoot(machine, section.get(3));
+        for (var machine : machines.reversed()) asRoot(machine, readme.restart());
 
         Await.condition("two standbys stream", LIMIT, () -> isWhole(db1), this::logs);
         for (var machine : machines) {
@@ -57,9 +57,9 @@ class InstallTest extends OnMachines {
         assertThat(asPostgres(machines.get(1), "psql -XAtc \"select to_regclass('precious')\"")).as("discarded")
                 .isEmpty();
         anApplicationConnects();
-        theOldPrimaryComesBack(section.get(3), section.get(7));
-        itStartsWithFreshData(section.get(3), join);
-        aServerIsAdded(section.get(0), join);
+        theOldPrimaryComesBack(readme.restart(), readme.connect());
+        itStartsWithFreshData(readme.restart(), join);
+        aServerIsAdded(readme.install(), join);
     }
 
     /** The smallest cluster: the server that is left goes on, because the witness votes for it. */
@@ -70,19 +70,23 @@ class InstallTest extends OnMachines {
         assumeThisIsADebianWithItsServer();
         startMachinesWithSystemd();
         offerPackage();
-        var section = Recipe.blocksIn("../README.md", "Install").stream().map(List::getFirst).toList();
+        var readme = Readme.installation();
         var asWitness = Recipe.blocksIn("install.md", "Two servers and a witness").getFirst().getFirst();
-        for (var machine : machines) installPackage(machine, section.get(0));
+        var settings = readme.settings().stream().map(line -> line.replace("= quorum", "= quorum_available")).toList();
+        for (var machine : machines) {
+            installPackage(machine, readme.install());
+            append(machine, "postgresql.conf", settings);
+        }
         var db2 = machines.get(1);
         var db3 = machines.get(2);
-        var answer = asPostgres(machines.getFirst(), section.get(1));
+        var answer = asPostgres(machines.getFirst(), readme.found());
         var secret = answer.replaceAll("(?s).*, '([^']*)'\\).*", "$1");
-        asPostgres(db2, section.get(2).replace("SECRET", secret));
+        asPostgres(db2, readme.join().replace("SECRET", secret));
         asPostgres(db3, "psql -c 'create table precious (i int)'");
         refuses(db3, asWitness.replace("SECRET", secret), "a witness accepts no writes: table public.precious");
         asPostgres(db3, "psql -c 'drop table precious' -c 'drop extension if exists pg_replica'");
         assertThat(asPostgres(db3, asWitness.replace("SECRET", secret))).contains("db3, votes, and holds no data");
-        for (var machine : machines) asRoot(machine, section.get(3));
+        for (var machine : machines) asRoot(machine, readme.restart());
 
         awaitTwoAndAWitness();
         for (var machine : machines) {
@@ -102,21 +106,21 @@ class InstallTest extends OnMachines {
         assumeThisIsADebianWithItsServer();
         startMachinesWithSystemd();
         offerPackage();
-        var section = Recipe.blocksIn("../README.md", "Install").stream().map(List::getFirst).toList();
+        var readme = Readme.installation();
         var beside = Recipe.blocksIn("install.md", "Two servers and a witness").stream().map(List::getFirst).toList();
         assertThat(beside).as("blocks of the section").hasSize(4);
-        for (var machine : machines) installPackage(machine, section.get(0));
+        for (var machine : machines) installPackage(machine, readme.install());
         var db3 = machines.get(2);
         var busySince = "psql -XAtc 'select pg_postmaster_start_time()'";
         var before = asPostgres(db3, busySince) + filesOf(db3);
 
-        var answer = asPostgres(machines.getFirst(), section.get(1).replace("db3", "db3:5433"));
+        var answer = asPostgres(machines.getFirst(), readme.found().replace("db3", "db3:5433"));
         var secret = answer.replaceAll("(?s).*, '([^']*)'\\).*", "$1");
-        asPostgres(machines.get(1), section.get(2).replace("db3", "db3:5433").replace("SECRET", secret));
+        asPostgres(machines.get(1), readme.join().replace("db3", "db3:5433").replace("SECRET", secret));
         asRoot(db3, beside.get(1));
         assertThat(asPostgres(db3, beside.get(2).replace("SECRET", secret))).contains("db3, votes, and holds no data")
                 .endsWith(filledIn("systemctl restart postgresql@15-witness"));
-        for (var machine : machines.subList(0, 2)) asRoot(machine, section.get(3));
+        for (var machine : machines.subList(0, 2)) asRoot(machine, readme.restart());
         asRoot(db3, beside.get(3));
         awaitTwoAndAWitness();
         asRoot(db3, "pg_dropcluster --stop 15 witness && rm -rf /var/lib/postgresql/15/witness.pg_replica");
@@ -196,15 +200,14 @@ class InstallTest extends OnMachines {
 
     /** README's last steps. The application runs on db3, and its row arrives on the primary. */
     private void anApplicationConnects() throws IOException {
-        var section = Recipe.blocksIn("../README.md", "Install");
+        var readme = Readme.installation();
         var db1 = machines.getFirst();
-        assertThat(asPostgres(db1, section.get(4).getFirst())).containsPattern("db1 +\\| primary +\\| primary")
+        assertThat(asPostgres(db1, readme.overview())).containsPattern("db1 +\\| primary +\\| primary")
                 .containsPattern("db2 +\\| standby +\\| streaming").containsPattern("db3 +\\| standby +\\| streaming");
-        asPostgres(db1, section.get(5).getFirst());
-        var application = section.get(7).getFirst();
+        var application = readme.connect();
         assertThat(machines.getLast().attempt("postgres", "/", application + " 2>&1").output())
                 .contains("no pg_hba.conf entry");
-        asPostgres(db1, section.get(6).getFirst());
+        asPostgres(db1, readme.application());
         assertThat(awaitOutput(machines.getLast(), application)).endsWith("INSERT 0 1");
         assertThat(asPostgres(db1, "psql -d app -XAtc 'select count(*) from orders'")).isEqualTo("1");
     }

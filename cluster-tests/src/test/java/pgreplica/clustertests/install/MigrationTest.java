@@ -19,6 +19,7 @@ import pgreplica.clustertests.logical.SlotExtension;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Machine;
 import pgreplica.clustertests.support.OnMachines;
+import pgreplica.clustertests.support.Readme;
 import pgreplica.clustertests.support.Recipe;
 import pgreplica.harness.Await;
 import pgreplica.harness.run.Exec;
@@ -78,7 +79,7 @@ class MigrationTest extends OnMachines {
                     .isEqualTo("auto_explain, \"$libdir/pg_stat_statements\"");
             assertThat(ask(machine, "select count(*) from pg_replication_slots")).isEqualTo("0");
         }
-        assertThat(asPostgres(db1, Recipe.blocksIn("../README.md", "Install").get(1).getFirst())).as("once more")
+        assertThat(asPostgres(db1, Readme.installation().found())).as("once more")
                 .contains("This server, db1, keeps its data");
     }
 

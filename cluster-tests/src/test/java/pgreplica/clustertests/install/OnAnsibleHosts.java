@@ -14,6 +14,7 @@ import org.junit.jupiter.api.BeforeEach;
 
 import pgreplica.clustertests.support.Machine;
 import pgreplica.clustertests.support.OnMachines;
+import pgreplica.clustertests.support.Readme;
 import pgreplica.clustertests.support.Recipe;
 import pgreplica.harness.Await;
 import pgreplica.harness.run.Exec;
@@ -49,7 +50,11 @@ abstract class OnAnsibleHosts extends OnMachines {
                 + " 'StrictHostKeyChecking no' 'UserKnownHostsFile /dev/null' >~deploy/.ssh/config");
         built = offerPackage();
         Files.copy(built, shared.resolve(release).resolve("pg-replica.deb"));
-        inventory = filledIn(printedYaml(0)).replace("version: 15", "version: " + version);
+        // Most tests begin with the role's defaults.
+        inventory = printedInventory();
+        edit("    pg_replica_encrypt: true\n", "");
+        edit("      pg_replica.http_listen: \"*:8008\"\n", "");
+        edit("- hostssl app", "- host app");
         playbook = command("Create a cluster", 0);
     }
 
@@ -83,6 +88,10 @@ abstract class OnAnsibleHosts extends OnMachines {
         asRoot(host, "systemctl stop ssh postgresql@15-main");
         // Ansible keeps its connections open for a minute.
         asRoot(control, "rm -f ~deploy/.ansible/cp/*");
+    }
+
+    String printedInventory() throws IOException {
+        return filledIn(printedYaml(0)).replace("version: 15", "version: " + version);
     }
 
     String printedYaml(int number) throws IOException {
@@ -157,14 +166,13 @@ abstract class OnAnsibleHosts extends OnMachines {
 
     /** README's steps, which are quicker than the role. db1 is the primary, and has the application's database. */
     void createClusterByHand() throws IOException {
-        var steps = Recipe.blocksIn("../README.md", "Install").stream().map(List::getFirst).toList();
+        var readme = Readme.installation();
         var db1 = machines.getFirst();
-        for (var host : machines) host.run("root", "/shared", filledIn(steps.get(0)));
-        var secret = asPostgres(db1, steps.get(1)).replaceAll("(?s).*, '([^']*)'\\).*", "$1");
-        for (var host : machines.subList(1, 3)) asPostgres(host, steps.get(2).replace("SECRET", secret));
-        for (var host : machines.reversed()) asRoot(host, steps.get(3));
+        for (var host : machines) host.run("root", "/shared", filledIn(readme.install()));
+        var secret = asPostgres(db1, readme.found()).replaceAll("(?s).*, '([^']*)'\\).*", "$1");
+        for (var host : machines.subList(1, 3)) asPostgres(host, readme.join().replace("SECRET", secret));
+        for (var host : machines.reversed()) asRoot(host, readme.restart());
         Await.condition("two standbys stream", LIMIT, () -> isWhole(db1), this::logs);
-        asPostgres(db1, steps.get(5));
-        asPostgres(db1, steps.get(6));
+        asPostgres(db1, readme.application().replace("hostssl", "host"));
     }
 }

@@ -14,6 +14,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Machine;
 import pgreplica.clustertests.support.OnMachines;
+import pgreplica.clustertests.support.Readme;
 import pgreplica.clustertests.support.Recipe;
 import pgreplica.harness.Await;
 
@@ -32,12 +33,12 @@ class CloneUnderSystemdTest extends OnMachines {
     @Guards(P11)
     void aLongCloneOfAnAddedServerGoesOn(boolean withOurDropIn) throws IOException {
         assumeThisIsADebianWithItsServer();
-        var install = Recipe.blocksIn("../README.md", "Install").stream().map(List::getFirst).toList();
+        var readme = Readme.installation();
         var add = Recipe.blocksIn("operations.md", "Add and remove nodes").stream().map(List::getFirst).toList();
-        var secret = startCluster(install);
+        var secret = startCluster(readme);
         var db4 = startMachine(4, Machine::boot);
         asDistributionsLeaveIt(db4);
-        db4.run("root", "/shared", filledIn(install.get(0)));
+        db4.run("root", "/shared", filledIn(readme.install()));
         if (!withOurDropIn) removeDropIn(db4);
         asPostgres(db4, add.get(0).replace("SECRET", secret));
         append(db4, "postgresql.conf", List.of(SLOW_CLONE));
@@ -55,13 +56,13 @@ class CloneUnderSystemdTest extends OnMachines {
     }
 
     /** Returns the cluster's secret. */
-    private String startCluster(List<String> install) throws IOException {
+    private String startCluster(Readme readme) throws IOException {
         startMachinesWithSystemd();
         offerPackage();
-        for (var machine : machines) installPackage(machine, install.get(0));
-        var secret = asPostgres(machines.getFirst(), install.get(1)).replaceAll("(?s).*, '([^']*)'\\).*", "$1");
-        for (var machine : machines.subList(1, 3)) asPostgres(machine, install.get(2).replace("SECRET", secret));
-        for (var machine : machines) asRoot(machine, install.get(3));
+        for (var machine : machines) installPackage(machine, readme.install());
+        var secret = asPostgres(machines.getFirst(), readme.found()).replaceAll("(?s).*, '([^']*)'\\).*", "$1");
+        for (var machine : machines.subList(1, 3)) asPostgres(machine, readme.join().replace("SECRET", secret));
+        for (var machine : machines) asRoot(machine, readme.restart());
         Await.condition("two standbys stream", LIMIT, () -> isWhole(machines.getFirst()), this::logs);
         return secret;
     }

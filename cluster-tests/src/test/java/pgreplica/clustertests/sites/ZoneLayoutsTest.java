@@ -36,15 +36,6 @@ class ZoneLayoutsTest {
     }
 
     @Test
-    @Guards(P3)
-    void theLastStepOfTheReadmeMakesCommitsWait() throws IOException {
-        try (var cluster = Cluster.of(3).start()) {
-            Recipe.in("../README.md", "Install").getLast().followOn(cluster, cluster.awaitPrimary());
-            awaitConfirming(cluster, 1);
-        }
-    }
-
-    @Test
     @Guards({P3, P11})
     void fiveNodesInThreeZones() throws IOException {
         try (var cluster = Cluster.of(5).start()) {

@@ -1,0 +1,275 @@
+package pgreplica.clustertests.install;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.clustertests.support.Guarantee.P3;
+import static pgreplica.harness.Await.LIMIT;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.regex.Pattern;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Machine;
+import pgreplica.clustertests.support.OnMachines;
+import pgreplica.clustertests.support.Readme;
+import pgreplica.clustertests.support.Recipe;
+import pgreplica.harness.Await;
+import pgreplica.harness.run.Exec;
+
+/**
+ * README's installation and then production-checklist.md, as they are printed, on three hosts with systemd. A fourth
+ * host has the application and Prometheus.
+ */
+@Tag("cluster")
+@Tag("long")
+@Timeout(1800)
+class ProductionTest extends OnMachines {
+    private static final String PAGE = "production-checklist.md";
+    private static final String PLANTED = "planted";
+    private static final String IN_CLEAR = "sent_in_clear";
+    /** An address for the fourth host that is not in the nodes' network. */
+    private static final String OUTSIDE = "192.0.2.4";
+
+    private Machine client;
+    /** Each line of a block of commands counts, and each change of a file, however many hosts get it. */
+    private int commands;
+    private int blocksFollowed;
+
+    @Test
+    @Guards({P3, P11, P12})
+    void threeEmptyHostsGoToProduction() throws IOException {
+        prepareHosts();
+        install();
+        restrictAccessAndNameZones();
+        var url = commands("4. Connect the application", 0).getFirst();
+        takeBackups();
+        testARestore();
+        setUpAlerts();
+        var check = commands("8. Ask each node for problems", 0).getFirst();
+        awaitNoProblem(check);
+        drill(url);
+        awaitNoProblem(check);
+
+        nothingPlantedWasSeen();
+        int printed = Recipe.page(PAGE).split("\n\n    ").length - 1;
+        assertThat(blocksFollowed).as("the blocks that this test has followed").isEqualTo(printed);
+        assertThat(commands).isLessThanOrEqualTo(35);
+    }
+
+    private List<String> commands(String heading, int block) throws IOException {
+        var lines = Recipe.blocksIn(PAGE, heading).get(block);
+        blocksFollowed++;
+        commands += lines.size();
+        return lines;
+    }
+
+    /** A block that is the text of a file, with its indentation. */
+    private String text(String heading, int block) throws IOException {
+        blocksFollowed++;
+        commands++;
+        return Pattern.compile("(?m)(^    .*\n)+").matcher(Recipe.section(PAGE, heading)).results().toList().get(block)
+                .group().replaceAll("(?m)^    ", "");
+    }
+
+    private void write(Machine host, String redirection, String text) {
+        asRoot(host, "cat " + redirection + " <<'END'\n" + text + "END");
+    }
+
+    private List<Machine> nodes() {
+        return machines.subList(0, 3);
+    }
+
+    private String sql(Machine host, String query) {
+        return asPostgres(host, "psql -XAtc \"" + query + "\"");
+    }
+
+    private void awaitWhole() {
+        Await.condition("two standbys stream", LIMIT.multipliedBy(2),
+                () -> nodes().stream().allMatch(OnMachines::isWhole), this::logs);
+    }
+
+    /** The hosts reach no repository, so they get the packages beforehand. /backup is one directory for all. */
+    private void prepareHosts() throws IOException {
+        assumeThisIsADebianWithItsServer();
+        var packages = root.resolve("build/production-hosts");
+        assumeTrue(Files.isDirectory(packages), "./dev cluster-tests has not fetched Prometheus and the other tools");
+        startMachinesWithSystemd();
+        offerPackage();
+        Exec.run(List.of("cp", "-r", packages.toString(), home.resolve("shared").toString()));
+        client = startMachine(4, Machine::boot);
+        asRoot(client, "dpkg --install --force-confnew /shared/production-hosts/*.deb && systemctl start prometheus");
+        for (var node : nodes()) {
+            asRoot(node, "ls /shared/production-hosts/*.deb | grep -v /prometheus | xargs dpkg --install");
+            asRoot(node, "install -d -o postgres /shared/backup && ln -s /shared/backup /backup");
+            // The HTTP port is not encrypted, and shows the zones.
+            asRoot(node, "systemd-run -p DefaultDependencies=no tcpdump -Z root -U -i eth0 -w /shared/" + node.name()
+                    + ".pcap not port 8008");
+            awaitOutput(node, "test -e /shared/" + node.name() + ".pcap");
+        }
+    }
+
+    private void install() throws IOException {
+        var readme = Readme.installation();
+        commands += Readme.class.getRecordComponents().length;
+        var db1 = machines.getFirst();
+        for (var node : nodes()) {
+            installPackage(node, readme.install());
+            append(node, "postgresql.conf", readme.settings());
+        }
+        sql(db1, "create table cloned as select '" + PLANTED + " row'");
+        var answer = asPostgres(db1, readme.found());
+        assertThat(answer).doesNotContain("not be encrypted", "is asynchronous");
+        var secret = answer.replaceAll("(?s).*, '([^']*)'\\).*", "$1");
+        for (var node : nodes().subList(1, 3)) asPostgres(node, readme.join().replace("SECRET", secret));
+        for (var node : nodes().reversed()) asRoot(node, readme.restart());
+        awaitWhole();
+        assertThat(asPostgres(db1, readme.overview())).containsPattern("db1 +\\| primary +\\| primary");
+        for (var node : nodes()) assertThat(awaitOutput(client, statusPage(node))).contains("<html");
+        asPostgres(db1, readme.application());
+        assertThat(asPostgres(client, readme.connect())).endsWith("INSERT 0 1");
+        asPostgres(client, readme.connect() + " -c \"create table streamed as select '" + PLANTED + " row'\"");
+    }
+
+    private static String statusPage(Machine node) {
+        return "curl -fsS -m 5 http://" + node.name() + ":8008/ui";
+    }
+
+    private void restrictAccessAndNameZones() throws IOException {
+        var heading = "2. Restrict access";
+        assertThat(fromOutside()).as("before").contains("7432 is open", "8008 is open", "no password supplied");
+        var narrow = commands(heading, 0).getFirst();
+        var install = commands(heading, 1).getFirst();
+        var rules = text(heading, 2);
+        var load = commands(heading, 3).getFirst();
+        var zone = commands("3. Name the zones", 0).getFirst();
+        for (var node : nodes()) {
+            asRoot(node, narrow);
+            asRoot(node, install);
+            write(node, ">>/etc/nftables.conf", rules);
+            asRoot(node, load);
+            asPostgres(node, zone.replace("east", PLANTED + "_" + node.name()));
+        }
+        assertThat(fromOutside()).doesNotContain("is open").contains("no pg_hba.conf entry");
+        for (var node : nodes()) awaitOutput(client, statusPage(node));
+    }
+
+    /** What db1 answers to the fourth host, while that has an address in another network. */
+    private String fromOutside() {
+        asRoot(machines.getFirst(), "ip route replace " + OUTSIDE + " dev eth0");
+        return asRoot(client, """
+                ip address add %1$s dev eth0 && ip route add %2$s dev eth0 src %1$s || exit
+                for port in 7432 8008; do timeout 3 bash -c ": </dev/tcp/db1/$port" && echo "$port is open"; done
+                psql -w 'host=db1 user=replicator dbname=postgres' 2>&1
+                ip route del %2$s && ip address del %1$s/32 dev eth0
+                """.formatted(OUTSIDE, network.addressOf(1)));
+    }
+
+    private void takeBackups() throws IOException {
+        var heading = "5. Take backups";
+        var configuration = text(heading, 0);
+        for (var node : nodes()) write(node, ">/etc/pgbackrest.conf", configuration);
+        asPostgres(machines.getFirst(), commands(heading, 1).getFirst());
+        var name = awaitOutput(machines.get(1),
+                "psql -XAtc \"select node from pg_replica.members() where state = 'primary'\" | grep -x 'db[23]'");
+        var primary = nodes().stream().filter(node -> node.name().equals(name)).findFirst().orElseThrow();
+        awaitWhole();
+        for (var command : commands(heading, 2)) asPostgres(primary, command);
+        var nightly = text(heading, 3).replace("0 2 * * * ", "");
+        for (var node : nodes()) asPostgres(node, nightly);
+        assertThat(asPostgres(primary, "pgbackrest info | grep -c ' backup: '")).isEqualTo("2");
+        asPostgres(primary, "psql -d app -c 'insert into orders default values'");
+    }
+
+    private void testARestore() throws IOException {
+        var heading = "6. Test a restore";
+        var db1 = machines.getFirst();
+        for (var command : commands(heading, 0)) asRoot(db1, command);
+        var look = commands(heading, 1).getFirst();
+        assertThat(awaitOutput(db1, look)).endsWith("(2 rows)");
+        asPostgres(db1, commands(heading, 2).getFirst());
+        awaitWhole();
+        assertThat(asPostgres(db1, look)).endsWith("(3 rows)");
+    }
+
+    private void setUpAlerts() throws IOException {
+        var heading = "7. Set up alerts";
+        asRoot(client, commands(heading, 0).getFirst());
+        write(client, ">/etc/prometheus/prometheus.yml", text(heading, 1));
+        asRoot(client, commands(heading, 2).getFirst());
+        // Prometheus asks once a minute by default.
+        Await.condition("Prometheus sees one primary among three nodes", LIMIT.multipliedBy(3),
+                () -> prometheus("query?query=count(pg_replica_primary)*10%2Bsum(pg_replica_primary)")
+                        .contains("\"31\""),
+                () -> prometheus("targets"));
+        assertThat(prometheus("rules")).contains("PgReplicaNoPrimary").doesNotContain("\"firing\"");
+    }
+
+    private String prometheus(String request) {
+        return asRoot(client, "curl -sS 'http://localhost:9090/api/v1/" + request + "'");
+    }
+
+    private void awaitNoProblem(String check) {
+        for (var node : nodes()) {
+            Await.condition("check() on " + node.name() + " finds no problem", LIMIT,
+                    () -> asPostgres(node, check).endsWith("(0 rows)"), () -> asPostgres(node, check));
+        }
+    }
+
+    private void drill(String url) throws IOException {
+        var heading = "9. Run a failover drill";
+        var shell = "mkdir -p /tmp/drill && cd /tmp/drill && " + url + "\n";
+        var load = shell + String.join("\n", commands(heading, 0));
+        var running = CompletableFuture.supplyAsync(() -> asPostgres(client, load),
+                task -> Thread.ofVirtual().start(task));
+        try {
+            awaitCommits(shell);
+            asPostgres(machines.get(1), commands(heading, 1).getFirst());
+            awaitWhole();
+            awaitCommits(shell);
+            assertThat(sql(machines.getFirst(), "show transaction_read_only")).isEqualTo("off");
+            // The host's kernel must not close its connections.
+            for (int other = 2; other <= 4; other++) network.cut(1, other);
+            reboot(machines.getFirst());
+            awaitCommits(shell);
+        } finally {
+            asPostgres(client, shell + commands(heading, 2).getFirst());
+        }
+        running.join();
+        var output = asPostgres(client, shell + String.join("\n", commands(heading, 3)));
+        var result = Pattern.compile("(\\d+) commits, longest pause [\\d.]+ s\n(\\d+) rows").matcher(output);
+        assertThat(result.find()).as(output).isTrue();
+        int commits = Integer.parseInt(result.group(1));
+        assertThat(Integer.parseInt(result.group(2))).as(output).isBetween(commits, commits + 2);
+
+        network.heal(4);
+        // These machines start no service at boot.
+        asRoot(machines.getFirst(), "systemctl is-enabled nftables postgresql && systemctl start nftables postgresql");
+        awaitWhole();
+    }
+
+    private void awaitCommits(String shell) {
+        var count = shell + "psql \"$URL\" -XAtc 'select count(*) from pgbench_history'";
+        var enough = awaitOutput(client, count) + " + 20";
+        awaitOutput(client, count.replace("count(*)", "count(*) > " + enough) + " | grep -x t");
+    }
+
+    /** The captures have the first clones, streaming, Raft, the application, and the clone after the restore. */
+    private void nothingPlantedWasSeen() {
+        client.attempt("root", "/", "psql -w 'host=db2 sslmode=disable user=" + IN_CLEAR + "'");
+        awaitOutput(client, "grep -q " + IN_CLEAR + " /shared/db2.pcap");
+        for (var node : nodes()) {
+            var capture = "/shared/" + node.name() + ".pcap";
+            assertThat(Long.parseLong(asRoot(client, "stat -c %s " + capture))).isGreaterThan(10_000_000);
+            assertThat(asRoot(client, "grep -c " + PLANTED + " " + capture + "; true")).as(capture).isEqualTo("0");
+        }
+    }
+}

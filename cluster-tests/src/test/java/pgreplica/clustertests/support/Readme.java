@@ -1,0 +1,24 @@
+package pgreplica.clustertests.support;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.IOException;
+import java.util.List;
+
+/**
+ * The steps of README's installation, in their order.
+ *
+ * @param settings    the lines for postgresql.conf; a test that leaves them out gets a cluster with the defaults
+ * @param application creates the application's role and database, and admits it
+ */
+public record Readme(String install, List<String> settings, String found, String join, String restart, String overview,
+        String application, String connect) {
+
+    public static Readme installation() throws IOException {
+        var blocks = Recipe.blocksIn("../README.md", "Install");
+        assertThat(blocks).as("the steps of README").hasSize(8);
+        var first = blocks.stream().map(List::getFirst).toList();
+        return new Readme(first.get(0), blocks.get(1), first.get(2), first.get(3), first.get(4), first.get(5),
+                first.get(6), first.get(7));
+    }
+}
