@@ -61,7 +61,7 @@ class BackupToolsTest {
             var before = backups(second);
 
             var cloned = cluster.others(second).getFirst();
-            var command = settings(cloned, Recipe.blocksIn(PAGE, "Clone from a backup").getFirst());
+            var command = settings(cloned, Recipe.blocksIn("runbooks.md", "Clone from a backup").getFirst());
             assertThat(command).containsKey("pg_replica.clone_command");
             command.putAll(settings(cloned, blocks.get(1)));
             cloned.reconfigure(command);

@@ -39,7 +39,7 @@ public record Comparison(String part, Map<String, String> plain, Map<String, Str
         assertThat(plain).as("seen on plain servers").isNotEmpty();
         var complaints = ListedDifferences.in(ListedDifferences.page(), part, VERSION).complaints(plain, nodes);
         assertThat(String.join("\n", complaints))
-                .as("docs/differences.md against the part \"%s\"; all that it saw is in %s", part, directory).isEmpty();
+                .as("differences.txt against the part \"%s\"; all that it saw is in %s", part, directory).isEmpty();
     }
 
     private static void keep(Map<String, String> seen, Path file) throws IOException {

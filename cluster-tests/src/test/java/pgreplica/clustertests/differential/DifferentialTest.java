@@ -83,7 +83,7 @@ class DifferentialTest {
         assertThat(complaints(page.replaceAll("(?m)^server: setting log_hostname .*\n", ""), real, real.nodes()))
                 .containsExactly("not listed: setting log_hostname of the primary: on => off",
                         "not listed: setting log_hostname of the standby: on => off");
-        assertThat(complaints(page + "<!-- differential\nserver: setting fsync *\n-->", real, real.nodes()))
+        assertThat(complaints(page + "server: setting fsync *\n", real, real.nodes()))
                 .containsExactly("listed, but not found: setting fsync *");
     }
 

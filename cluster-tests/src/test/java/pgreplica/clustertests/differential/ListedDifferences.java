@@ -13,15 +13,14 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * The differences that differences.md and rare-cases.md list for one part of ./dev differential. Below each table a
- * comment has them as this part sees them. docs/internals/testing.md describes the lines.
+ * The differences that differences.md and rare-cases.md list for one part of ./dev differential. The resource
+ * differences.txt has them as this part sees them. docs/internals/differential.md describes the lines.
  */
 record ListedDifferences(List<Line> lines) {
     static final List<String> PARTS = List.of("server", "suites", "pg_ctl", "promotion", "shutdown", "reload",
             "standbys", "failover",
             "tools", "pgbackrest", "debian", "extensions", "slots", "commands", "quorum");
 
-    private static final Pattern COMMENT = Pattern.compile("<!-- differential\n(.*?)-->", Pattern.DOTALL);
     private static final Pattern LINE = Pattern.compile("(\\w+)(?: (\\d+)-(\\d*))?(\\??): (.+)");
     private static final Pattern CHOICE = Pattern.compile("\\{([^{}]*)}");
     private static final String ABSENT = "absent";
@@ -36,17 +35,15 @@ record ListedDifferences(List<Line> lines) {
     }
 
     static String page() throws IOException {
-        var docs = Path.of(System.getProperty("user.dir")).resolveSibling("docs");
-        return Files.readString(docs.resolve("differences.md"))
-                + Files.readString(docs.resolve("internals/rare-cases.md"));
+        return Files.readString(Path.of(System.getProperty("user.dir"), "src/test/resources/differences.txt"));
     }
 
     static ListedDifferences in(String page, String part, int version) {
         var lines = new ArrayList<Line>();
-        for (var text : COMMENT.matcher(page).results().flatMap(comment -> comment.group(1).lines()).toList()) {
+        for (var text : page.lines().filter(line -> !line.isEmpty() && !line.startsWith("#")).toList()) {
             var line = LINE.matcher(text);
             if (!line.matches() || !PARTS.contains(line.group(1))) {
-                throw new IllegalArgumentException("docs/differences.md has a line of no part: " + text);
+                throw new IllegalArgumentException("differences.txt has a line of no part: " + text);
             }
             boolean ofVersion = line.group(2) == null || (version >= Integer.parseInt(line.group(2))
                     && (line.group(3).isEmpty() || version <= Integer.parseInt(line.group(3))));

@@ -23,7 +23,7 @@ import pgreplica.harness.run.Exec;
 @Tag("cluster")
 @Tag("turn")
 class NewPrimaryRecipesTest {
-    private static final String PAGE = "after-a-failover.md";
+    private static final String PAGE = "operations.md";
     private static final String DEAD_ROWS = "select n_dead_tup from pg_stat_user_tables where relname = 'orders'";
     private static final String CACHED = "select count(*) from pg_buffercache where relforknumber = 0"
             + " and relfilenode in (pg_relation_filenode('orders'), pg_relation_filenode('orders_pkey'))";

@@ -29,7 +29,7 @@ import pgreplica.harness.run.Exec;
 @Tag("cluster")
 @Tag("long")
 class ChecklistRecipesTest {
-    private static final String PAGE = "operations.md";
+    private static final String PAGE = "runbooks.md";
 
     @Test
     @Guards({P3, P11})

@@ -74,6 +74,7 @@ class InstallTest extends OnMachines {
         var asWitness = Recipe.blocksIn("install.md", "Two servers and a witness").getFirst().getFirst();
         var settings = readme.settings().stream().map(line -> line.replace("= quorum", "= quorum_available")).toList();
         for (var machine : machines) {
+            makeDebiansCertificate(machine);
             installPackage(machine, readme.install());
             append(machine, "postgresql.conf", settings);
         }
@@ -157,7 +158,7 @@ class InstallTest extends OnMachines {
     private void mistakesOfWhoeverFounds(Machine machine, String found) {
         asPostgres(machine, "psql -c 'CREATE EXTENSION pg_replica'");
         var before = filesOf(machine);
-        refuses(machine, found.replace("db3", "db6"), "could not look up the host name \"db6\"");
+        refuses(machine, found.replace("db3", "db9"), "could not look up the host name \"db9\"");
         refuses(machine, found.replace("db1, db2, db3", "db2, db3"),
                 "this server is not in the list: its host name is \"db1\"");
         refuses(machine, found.replace("db3", "db2"), "two nodes have the same name");
@@ -207,7 +208,7 @@ class InstallTest extends OnMachines {
         var application = readme.connect();
         assertThat(machines.getLast().attempt("postgres", "/", application + " 2>&1").output())
                 .contains("no pg_hba.conf entry");
-        asPostgres(db1, readme.application());
+        asPostgres(db1, readme.application().replace("hostssl", "host"));
         assertThat(awaitOutput(machines.getLast(), application)).endsWith("INSERT 0 1");
         assertThat(asPostgres(db1, "psql -d app -XAtc 'select count(*) from orders'")).isEqualTo("1");
     }

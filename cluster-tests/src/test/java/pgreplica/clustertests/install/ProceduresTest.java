@@ -128,7 +128,7 @@ class ProceduresTest {
     @Guards(P11)
     @Tag("turn")
     void theReplicationPasswordIsChangedWithoutARestart() throws IOException {
-        var check = String.join(" ", Recipe.blocksIn("operations.md", "Change the replication password").getFirst());
+        var check = String.join(" ", Recipe.blocksIn("runbooks.md", "Change the replication password").getFirst());
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitPrimary();
             var forgotten = cluster.others(primary).getFirst();

@@ -106,7 +106,14 @@ class ProductionTest extends OnMachines {
         offerPackage();
         Exec.run(List.of("cp", "-r", packages.toString(), home.resolve("shared").toString()));
         client = startMachine(4, Machine::boot);
-        asRoot(client, "dpkg --install --force-confnew /shared/production-hosts/*.deb && systemctl start prometheus");
+        // The unit's own sandbox cannot be made inside of these machines.
+        asRoot(client, """
+                set -e
+                dpkg --install --force-confnew /shared/production-hosts/*.deb
+                sed -i '/hardening/,/^$/d' /lib/systemd/system/prometheus.service
+                systemctl daemon-reload && systemctl restart prometheus
+                """);
+        awaitOutput(client, "curl -fsS http://localhost:9090/-/ready");
         for (var node : nodes()) {
             asRoot(node, "ls /shared/production-hosts/*.deb | grep -v /prometheus | xargs dpkg --install");
             asRoot(node, "install -d -o postgres /shared/backup && ln -s /shared/backup /backup");
@@ -122,6 +129,7 @@ class ProductionTest extends OnMachines {
         commands += Readme.class.getRecordComponents().length;
         var db1 = machines.getFirst();
         for (var node : nodes()) {
+            makeDebiansCertificate(node);
             installPackage(node, readme.install());
             append(node, "postgresql.conf", readme.settings());
         }
@@ -150,13 +158,15 @@ class ProductionTest extends OnMachines {
         var install = commands(heading, 1).getFirst();
         var rules = text(heading, 2);
         var load = commands(heading, 3).getFirst();
-        var zone = commands("3. Name the zones", 0).getFirst();
+        var zone = text("3. Name the zones", 0);
+        var reload = commands("3. Name the zones", 1).getFirst();
         for (var node : nodes()) {
             asRoot(node, narrow);
             asRoot(node, install);
             write(node, ">>/etc/nftables.conf", rules);
             asRoot(node, load);
-            asPostgres(node, zone.replace("east", PLANTED + "_" + node.name()));
+            append(node, "postgresql.conf", List.of(zone.replace("east", PLANTED + "_" + node.name())));
+            asRoot(node, reload);
         }
         assertThat(fromOutside()).doesNotContain("is open").contains("no pg_hba.conf entry");
         for (var node : nodes()) awaitOutput(client, statusPage(node));

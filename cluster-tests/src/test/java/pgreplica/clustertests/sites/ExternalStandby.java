@@ -24,6 +24,7 @@ final class ExternalStandby {
 
     static void admit(Cluster site, Node primary) throws IOException {
         Recipe.in("layouts.md", "Attach an external standby").getFirst().with("10.0.0.9/32", "127.0.0.1/32")
+                .with("hostssl app", "host app")
                 .followOn(site, primary);
     }
 

@@ -94,7 +94,7 @@ class SiteVerdictsTest {
 
             other.stop();
             other.launchedBy(Habits.atHome(other)).start();
-            Recipe.in("upgrades.md", "Upgrade a standby cluster").getFirst().followOn(second, other);
+            Recipe.in(Sites.PAGE, "Upgrade both sites").get(1).followOn(second, other);
 
             first.killAll();
             awaitProblems(asked, "other cluster", "connection to " + other);

@@ -31,6 +31,7 @@ import pgreplica.harness.run.Ports;
 public abstract class OnMachines {
     private static final String DOCUMENTED_VERSION = "15";
     private static final String PASSWORD = "se-cret";
+    private static final int HOSTS = 6;
 
     public final String version = System.getenv().getOrDefault("PGREPLICA_PG", DOCUMENTED_VERSION);
     public final Path home = Homes.ofName("install-" + ProcessHandle.current().pid());
@@ -66,13 +67,13 @@ public abstract class OnMachines {
         Exec.run(List.of("tar", "-C", home.resolve("shared").toString(), "-xzf",
                 root.resolve("build/" + release + ".tar.gz").toString()));
         network = Namespaces.choose(home);
-        network.create(5);
+        network.create(HOSTS);
         for (int number = 1; number <= 3; number++) startMachine(number, how);
     }
 
     public Machine startMachine(int number, Start how) throws IOException {
         var hosts = new StringBuilder();
-        for (int other = 1; other <= 5; other++)
+        for (int other = 1; other <= HOSTS; other++)
             hosts.append(network.addressOf(other)).append(" db").append(other).append('\n');
         var machine = how.start("db" + number, network, number, hosts.toString(), home.resolve("db" + number),
                 home.resolve("shared"));
@@ -123,6 +124,11 @@ public abstract class OnMachines {
         asPostgres(machine, "vacuumdb --all --analyze --quiet");
         // The machine reaches no other one: all packages must be there already, and apt must not know of newer ones.
         asRoot(machine, "rm -rf /var/lib/apt/lists/*");
+    }
+
+    /** Debian makes this certificate when PostgreSQL is installed, and then sets ssl = on. An image may lack it. */
+    public void makeDebiansCertificate(Machine machine) {
+        asRoot(machine, "make-ssl-cert generate-default-snakeoil --force-overwrite");
     }
 
     public void installPackage(Machine machine, String command) {

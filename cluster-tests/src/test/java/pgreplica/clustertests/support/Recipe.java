@@ -65,7 +65,7 @@ public record Recipe(List<Step> steps) {
 
     /** Gives fresh data to a stopped server whose data directory or pg_wal is a symbolic link or a mount point. */
     public static void freshDataInPlace(Cluster cluster, Node node) throws IOException {
-        in("operations.md", "Reinitialize behind a link or a mount point").getFirst()
+        in("runbooks.md", "Reinitialize behind a link or a mount point").getFirst()
                 .with("/var/tmp/fresh", node.files().home().resolve("fresh").toString()).followOn(cluster, node);
     }
 
