@@ -63,7 +63,7 @@ class HaproxyRecipesTest {
         }
     }
 
-    /** The control has a string that asks for no writable node. */
+    /** The control has a string that asks for no writable node. The writers' role may not end their own sessions. */
     @Test
     @Guards(P11)
     void noPrintedWriterGetsASessionOnTheFormerPrimary() throws IOException {
@@ -71,7 +71,8 @@ class HaproxyRecipesTest {
             var first = cluster.nodes().getFirst();
             var other = cluster.nodes().getLast();
             if (!cluster.awaitWhole().awaitPrimary().equals(first)) Checks.switchOver(cluster.awaitPrimary(), first);
-            first.sql("app", "set role app; create table orders (client text)");
+            first.sql("app", "create role writer role app; alter role app set role writer; "
+                    + "create table orders (client text); grant all on orders to writer");
             var url = through(cluster, clients.startHaproxyWithoutChecks());
             var names = clients.startBehindHaproxy();
             clients.python("control", url);
