@@ -7,7 +7,7 @@
   <!-- No parent, so that JDK 11 can install this module by itself. Its tests are in cluster-tests. -->
   <groupId>pgreplica</groupId>
   <artifactId>pg-replica-jdbc</artifactId>
-  <version>1.1.0</version>
+  <version>1.2.0</version>
   <description>A socket factory for pgjdbc that closes the connections to a primary that was replaced.</description>
 
   <licenses>
@@ -73,6 +73,17 @@
             <configuration>
               <file>${project.build.directory}/${project.build.finalName}.jar</file>
               <pomFile>former.pom</pomFile>
+            </configuration>
+          </execution>
+          <execution>
+            <id>former-version-1.1.0</id>
+            <phase>install</phase>
+            <goals>
+              <goal>install-file</goal>
+            </goals>
+            <configuration>
+              <file>${project.build.directory}/${project.build.finalName}.jar</file>
+              <pomFile>former-1.1.0.pom</pomFile>
             </configuration>
           </execution>
         </executions>

@@ -8,7 +8,6 @@ import { INSUFFICIENT_PRIVILEGE } from './probe.js';
  * @typedef {object} Session
  * @property {string} token The commit token that the server has reported last.
  * @property {boolean} lostInCommit
- * @property {unknown} [doubt] The error of that COMMIT, unless its outcome is known.
  * @property {string | null} [statusAtLoss] The transaction status, if the connection was lost between two statements.
  */
 
@@ -66,13 +65,6 @@ function unknown(token, reason, cause) {
 /** @type {(command: string) => pg.QueryResult} */
 const resultOf = (command) => ({ command, rowCount: null, oid: 0, rows: [], fields: [] });
 
-/**
- * Query builders roll back after a failed COMMIT. An error of its own would hide a known outcome, and a success would
- * claim one that is not known.
- * @type {(session: Session) => Promise<pg.QueryResult>}
- */
-const rollBack = ({ doubt }) => (doubt ? Promise.reject(doubt) : Promise.resolve(resultOf('ROLLBACK')));
-
 /** Finds out how a COMMIT ended during which the connection was lost. Each pool has one. */
 export class Resolver {
     #logIn;
@@ -119,8 +111,9 @@ export class Resolver {
         Object(client).query = (/** @type {any} */ config, /** @type {any} */ values, /** @type {any} */ callback) => {
             const text = typeof config === 'string' ? config : config?.submit ? '' : (config?.text ?? '');
             if (!(session.lostInCommit ? ROLLBACK : COMMIT).test(text)) return query(config, values, callback);
+            // Query builders roll back after a failed COMMIT. An error there would hide the outcome.
             const result = session.lostInCommit
-                ? rollBack(session)
+                ? Promise.resolve(resultOf('ROLLBACK'))
                 : this.#commit(client, query, session, { ...Object(config === text ? {} : config), text });
             const done = [callback, values, config.callback].find((each) => typeof each === 'function');
             if (!done) return result;
@@ -168,27 +161,10 @@ export class Resolver {
         session.lostInCommit = true;
         // After query_timeout the connection is still open.
         client.connection.stream.destroy();
-        session.doubt = error;
-        const committed = await this.#outcome(session, token, error).catch((doubt) => {
-            session.doubt = doubt;
-            throw doubt;
-        });
-        session.doubt = undefined;
-        if (committed) return resultOf('COMMIT');
-        throw failure('40001', 'the transaction was not committed', error);
-    }
-
-    /**
-     * Whether the transaction was committed. Rejects if that is not certain.
-     * @param {Session} session
-     * @param {string | undefined} token Undefined if COMMIT was never sent.
-     * @param {unknown} error The driver's.
-     * @returns {Promise<boolean>}
-     */
-    async #outcome(session, token, error) {
         if (token === undefined && !(await this.#endedWithoutCommit(session))) throw error;
         if (token === '') throw unknown(token, 'the server has given no commit token', error);
-        return token !== undefined && token !== NOTHING_WRITTEN && this.#wasCommitted(token);
+        if (token && token !== NOTHING_WRITTEN && (await this.#wasCommitted(token))) return resultOf('COMMIT');
+        throw failure('40001', 'the transaction was not committed', error);
     }
 
     /**

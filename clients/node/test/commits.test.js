@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import net from 'node:net';
 import { after, before, test } from 'node:test';
+import { Kysely, PostgresDialect } from 'kysely';
 import { Pool } from 'pg-replica-pool';
 
 const url = process.env.CLUSTER_URL ?? '';
@@ -211,13 +212,30 @@ test('without a token the outcome is unknown', async (t) => {
     await assert.rejects(client.query('COMMIT'), { code: '08007', message: /no commit token/ });
 });
 
+test('a ROLLBACK after 08007 raises no error, which would skip a handler or end the process', async (t) => {
+    const { client, relay } = await transaction(t, { resolveTimeoutMillis: 300 });
+    Object.assign(relay, { loses: 'answer', refuses: true });
+    await assert.rejects(client.query('COMMIT'), { code: '08007' });
+    client.query('ROLLBACK');
+    assert.equal((await client.query('ROLLBACK')).command, 'ROLLBACK');
+});
+
+test('Kysely rolls back by hand after 08007 without an error', async (t) => {
+    const { client, relay } = await transaction(t, { resolveTimeoutMillis: 300 });
+    const lent = { query: client.query, release() {} };
+    const dialect = new PostgresDialect({ pool: Object({ connect: async () => lent }) });
+    const trx = await new Kysely({ dialect }).startTransaction().execute();
+    Object.assign(relay, { loses: 'answer', refuses: true });
+    await assert.rejects(trx.commit().execute(), { code: '08007' });
+    await trx.rollback().execute();
+});
+
 test('without a primary the outcome is unknown, and the error has the token', async (t) => {
     const { client, relay } = await transaction(t, { resolveTimeoutMillis: 300 });
     Object.assign(relay, { loses: 'answer', refuses: true });
     const warnings = t.mock.method(process, 'emitWarning', () => {});
     const { code, message } = await client.query('COMMIT').catch((error) => error);
     assert.equal(code, '08007');
-    await assert.rejects(client.query('ROLLBACK'), { code, message });
     const token = /commit token ([^)]+)/.exec(message)?.[1];
     assert(`${warnings.mock.calls[0].arguments[0]}`.includes(` ${token} `));
     assert((await direct.query('SELECT pg_replica.was_committed($1)', [token])).rows[0].was_committed);

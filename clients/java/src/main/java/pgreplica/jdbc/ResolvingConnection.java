@@ -5,6 +5,7 @@ import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.sql.SQLException;
 import java.sql.SQLTransactionRollbackException;
+import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 
@@ -14,43 +15,32 @@ import org.postgresql.core.TransactionState;
 /**
  * Passes all calls to a connection of pgjdbc, and finds out how a commit ended during which that was lost.
  *
- * <p> Pools and frameworks tidy up after a commit. An error there would be taken for that of the commit, and a retry
- * could repeat a committed transaction. But they also learn from such errors that the connection is dead, and that the
- * outcome is unknown. So {@link State} says which of these calls fail on a lost connection.
+ * <p> Applications, pools and frameworks tidy up after a commit. An error there would be taken for that of the commit,
+ * and a retry could repeat a committed transaction. So these calls do nothing on a lost connection. They fail only for
+ * a {@link Caller} that needs the error and does not change the outcome, and once the connection is used again.
  */
 final class ResolvingConnection implements InvocationHandler {
     /** The server reports this in place of a token while a transaction has written nothing. */
     private static final String NOTHING_WRITTEN = "none";
+    private static final String NOT_COMMITTED = "40001";
+    private static final String UNKNOWN = "08007";
     /** HikariCP calls this last when it gets a connection back, and drops the connection if it fails with class 08. */
     private static final String CLEAR_WARNINGS = "clearWarnings";
     private static final String ROLLBACK = "rollback";
-    private static final Set<String> TIDYING = Set.of(ROLLBACK, CLEAR_WARNINGS, "getWarnings", "setAutoCommit",
+    private static final String GET_ISOLATION = "getTransactionIsolation";
+    private static final Set<String> TIDYING = Set.of(CLEAR_WARNINGS, "getWarnings", "setAutoCommit",
             "getAutoCommit", "setReadOnly", "isReadOnly", "setHoldability", "setCatalog", "setSchema",
             "setTransactionIsolation", "setNetworkTimeout");
 
-    /** What the application knows of the last transaction, and the tidying calls that fail on a lost connection. */
     private enum State {
-        /**
-         * The connection works, or a statement has failed with it. While a transaction is open, the setters fail too.
-         */
-        IN_USE(Set.of(CLEAR_WARNINGS)),
-        /** Any error, also one of the pool's close(), would spoil the success. The next user has to find the loss. */
-        COMMITTED(Set.of()),
-        /** The transaction was committed, and the pool may have lent the connection again. */
-        RETURNED(Set.of(ROLLBACK)),
-        /** Spring would report a rollback() that fails in place of the 40001. */
-        NOT_COMMITTED(Set.of(CLEAR_WARNINGS)),
-        /** Spring would tell its listeners of a rollback() that returns. */
-        UNKNOWN(Set.of(ROLLBACK, CLEAR_WARNINGS)),
+        /** The connection works, or a statement has failed with it. In an open transaction, the setters fail too. */
+        IN_USE,
+        /** The connection is lost, and commit() or rollback() has ended its transaction. */
+        ENDED,
+        /** HikariCP has taken the lost connection back, and may lend it once more. */
+        RETURNED,
         /** The connection was closed, or was used for further work after its loss. All is as with pgjdbc alone. */
-        SPENT(TIDYING);
-
-        @SuppressWarnings("ImmutableEnumChecker") // Set.of() makes them.
-        final Set<String> failing;
-
-        State(Set<String> failing) {
-            this.failing = failing;
-        }
+        SPENT
     }
 
     private final BaseConnection real;
@@ -58,11 +48,10 @@ final class ResolvingConnection implements InvocationHandler {
     private volatile State state = State.IN_USE;
     /** The 40001 or 08007 with which commit() has failed, or null. */
     private volatile SQLException outcome;
-    /** A commit has succeeded, and the pool has not got the connection back. A loss now must not spoil that either. */
-    private volatile boolean justCommitted;
-    /** A closed connection of pgjdbc no longer tells these two. */
+    /** A closed connection of pgjdbc no longer tells these. The isolation level is null until it is set or read. */
     private volatile boolean autoCommit;
     private volatile boolean readOnly;
+    private volatile Integer isolation;
 
     ResolvingConnection(BaseConnection real, CommitQuestion question) throws SQLException {
         this.real = real;
@@ -85,8 +74,9 @@ final class ResolvingConnection implements InvocationHandler {
         if (name.equals("setAutoCommit") && (boolean) arguments[0] && !autoCommit && hasTransaction()) commit();
         var result = pass(method, arguments);
         if (name.equals("setAutoCommit")) autoCommit = (boolean) arguments[0];
-        if (name.equals(CLEAR_WARNINGS)) justCommitted = false;
         if (name.equals("setReadOnly")) readOnly = (boolean) arguments[0];
+        if (name.equals("setTransactionIsolation")) isolation = (Integer) arguments[0];
+        if (name.equals(GET_ISOLATION)) isolation = (Integer) result;
         return result;
     }
 
@@ -98,14 +88,19 @@ final class ResolvingConnection implements InvocationHandler {
             var failure = thrown.getCause();
             if (state == State.SPENT || !real.isClosed()) throw failure;
             if (isTidying(method.getName(), arguments)) return tidyUp(method.getName(), failure);
+            boolean isRetry = state == State.RETURNED && hasFailedWith(NOT_COMMITTED);
             if (lostEarlier && !hasTransaction()) state = State.SPENT;
-            throw failure;
+            throw isRetry && List.of(method.getExceptionTypes()).contains(SQLException.class)
+                    ? refusedRetry(failure)
+                    : failure;
         }
     }
 
     private boolean isTidying(String name, Object[] arguments) {
-        if (name.equals(ROLLBACK)) return arguments == null;
-        // The next user turns autocommit off to begin a transaction. Before the return, that is the pool's reset.
+        if (name.equals(ROLLBACK)) return arguments == null && state != State.RETURNED;
+        if (name.equals(GET_ISOLATION)) return state == State.ENDED && isolation != null;
+        // The next user turns autocommit off to begin a transaction. That is the best call to fail, because HikariCP
+        // refuses the rollback() that follows a failed statement. Before the return, it is the pool's reset.
         if (name.equals("setAutoCommit") && state == State.RETURNED) return (boolean) arguments[0];
         return TIDYING.contains(name);
     }
@@ -114,26 +109,34 @@ final class ResolvingConnection implements InvocationHandler {
     private Object tidyUp(String name, Throwable closed) throws Throwable {
         if (name.equals("getAutoCommit")) return autoCommit;
         if (name.equals("isReadOnly")) return readOnly;
-        if (state == State.IN_USE && justCommitted && !hasTransaction()) state = State.COMMITTED;
-        if (state == State.IN_USE && name.equals(ROLLBACK)) state = State.NOT_COMMITTED;
+        if (name.equals(GET_ISOLATION)) return isolation;
+        if (name.equals(ROLLBACK)) {
+            state = State.ENDED;
+            if (hasFailedWith(UNKNOWN) && Caller.SPRING_ROLLBACK.isCalling())
+                throw new SQLException(outcome.getMessage(), UNKNOWN, outcome.getCause());
+        }
         if (hasTransaction()) throw closed;
-        if (state.failing.contains(name)) throw outcome == null ? closed : outcomeAgain();
-        if (state == State.COMMITTED && name.equals(CLEAR_WARNINGS)) state = State.RETURNED;
+        if (name.equals(CLEAR_WARNINGS)) {
+            if (Caller.SPRING_RELEASE.isCalling() || Caller.HIBERNATE_RELEASE.isCalling()) throw closed;
+            if (Caller.HIKARI_CLOSE.isCalling()) state = State.RETURNED;
+        }
         return null;
     }
 
-    /** The application may see this error in place of the first. A pool also looks at the next exception. */
-    private SQLException outcomeAgain() {
-        var again = state == State.UNKNOWN
-                ? new SQLException(outcome.getMessage(), outcome.getSQLState(), outcome.getCause())
-                : notCommitted(outcome.getCause());
-        again.setNextException(new SQLException("the connection is closed", "08003"));
-        return again;
+    private boolean hasFailedWith(String sqlState) {
+        return outcome != null && sqlState.equals(outcome.getSQLState());
+    }
+
+    /** Nothing was sent, so the retry may be retried. HikariCP drops the connection because of the next exception. */
+    private static SQLException refusedRetry(Throwable closed) {
+        var refused = notCommitted(closed);
+        refused.setNextException(new SQLException("the connection is closed", "08003"));
+        return refused;
     }
 
     private static SQLException notCommitted(Throwable lost) {
         return new SQLTransactionRollbackException("the connection was lost, and the transaction was not committed",
-                "40001", lost);
+                NOT_COMMITTED, lost);
     }
 
     private boolean hasTransaction() {
@@ -149,7 +152,6 @@ final class ResolvingConnection implements InvocationHandler {
                 : Objects.requireNonNullElse(real.getParameterStatus("pg_replica.commit_token"), "");
         try {
             real.commit();
-            justCommitted = true;
         } catch (SQLException lost) {
             if (!real.isClosed()) throw lost;
             state = State.SPENT;
@@ -158,7 +160,7 @@ final class ResolvingConnection implements InvocationHandler {
             resolve(token, lost);
             // An earlier statement has committed and got no answer. What it did after its COMMIT is not known.
             if (lostEarlier) throw lost;
-            state = State.COMMITTED;
+            state = State.ENDED;
         }
     }
 
@@ -168,11 +170,10 @@ final class ResolvingConnection implements InvocationHandler {
             if (token.isEmpty()) throw CommitQuestion.unknown(token, "the server has given no commit token", lost);
             if (!token.equals(NOTHING_WRITTEN) && question.wasCommitted(token)) return;
             outcome = notCommitted(lost);
-            state = State.NOT_COMMITTED;
         } catch (SQLException unknown) {
             outcome = unknown;
-            state = State.UNKNOWN;
         }
+        state = State.ENDED;
         throw outcome;
     }
 }

@@ -41,6 +41,8 @@ class CommitsInDoubtTest {
     /** A transaction waits here before it has an ID. */
     private static final int BEFORE_WRITE = 1;
     private static final int IN_COMMIT = 2;
+    /** These close the connection themselves, so HikariCP keeps it. One more 40001 may follow theirs. */
+    private static final Set<String> LENT_ONCE_MORE = Set.of("Java:HikariCP.commit", "Java:HikariCP.setAutoCommit");
     /** A payment shows its ID as application_name, and waits while the test holds one of the two advisory locks. */
     private static final String TABLES = """
             create extension pg_replica;
@@ -312,9 +314,16 @@ class CommitsInDoubtTest {
             var control = struck.stream().filter(each -> each.payer.equals(payment.payer.control())).findAny()
                     .orElseThrow();
             if (control.endedWith(COMMITTED)) judge.fail("the fault has missed %s", control);
-            if (payment.endedWith(NOT_COMMITTED) && !payment.next.endedWith(COMMITTED))
-                judge.fail("the retry after %s fails: %s", payment, payment.next);
-            else if (errorsSince(payment).size() > errorsSince(control).size())
+            var errors = new ArrayList<>(errorsSince(payment));
+            var retry = payment.next;
+            if (payment.endedWith(NOT_COMMITTED) && LENT_ONCE_MORE.contains(payment.payer.toString())) {
+                errors.stream().skip(1).filter(each -> each.endedWith(NOT_COMMITTED)).findFirst()
+                        .ifPresent(errors::remove);
+                if (retry.endedWith(NOT_COMMITTED)) retry = retry.next;
+            }
+            if (payment.endedWith(NOT_COMMITTED) && !retry.endedWith(COMMITTED))
+                judge.fail("the retry after %s fails: %s", payment, retry);
+            else if (errors.size() > errorsSince(control).size())
                 judge.fail("%s is worse than %s", errorsSince(payment), errorsSince(control));
         }
     }

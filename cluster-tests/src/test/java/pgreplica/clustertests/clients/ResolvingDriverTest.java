@@ -1,6 +1,7 @@
 package pgreplica.clustertests.clients;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static pgreplica.clustertests.clients.Jdbc.query;
@@ -10,9 +11,14 @@ import static pgreplica.harness.Await.LIMIT;
 import java.io.StringReader;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Properties;
 
+import javax.sql.DataSource;
+
 import com.zaxxer.hikari.HikariDataSource;
+import org.apache.commons.dbcp2.BasicDataSource;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -20,7 +26,10 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.postgresql.PGConnection;
 import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.DataSourceUtils;
 import org.springframework.jdbc.support.JdbcTransactionManager;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionTemplate;
 
 import pgreplica.clustertests.clients.LossySockets.LossySocket;
@@ -91,12 +100,14 @@ class ResolvingDriverTest {
     @Guards(P17)
     void aLostAnswerIsASuccessAndTidyingUpDoesNotSpoilIt() throws Exception {
         begin("resolving", "");
+        connection.setTransactionIsolation(Connection.TRANSACTION_SERIALIZABLE);
         pay("answer");
         socket.losesAnswer = true;
         connection.unwrap(Connection.class).commit();
         assertThat(rows("answer")).isOne();
 
         assertThat(connection.getAutoCommit() || connection.isReadOnly()).isFalse();
+        assertThat(connection.getTransactionIsolation()).isEqualTo(Connection.TRANSACTION_SERIALIZABLE);
         connection.rollback();
         connection.setAutoCommit(true);
         connection.setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED);
@@ -169,8 +180,7 @@ class ResolvingDriverTest {
         assertThat(rows("request")).isZero();
         connection.rollback();
         connection.setAutoCommit(true);
-        var again = catchThrowableOfType(SQLException.class, connection::clearWarnings);
-        assertThat(again.getSQLState() + " " + again.getNextException().getSQLState()).isEqualTo("40001 08003");
+        connection.clearWarnings();
     }
 
     @Test
@@ -274,21 +284,151 @@ class ResolvingDriverTest {
         assertThat(rows("held")).isOne();
     }
 
-    /** One pool tells of its next user by clearWarnings(), and another does not. */
     @Test
     @Guards(P17)
     void theNextUserOfALostConnectionGetsTheDriversErrors() throws Exception {
-        for (boolean cleared : new boolean[] {false, true}) {
-            begin("resolving", "");
-            pay("next user " + cleared);
-            socket.losesAnswer = true;
-            connection.setAutoCommit(true);
-            if (cleared) connection.clearWarnings();
-            else assertThatThrownBy(connection.unwrap(PGConnection.class)::getCopyAPI).hasMessageContaining("closed");
-            assertThatThrownBy(() -> connection.setAutoCommit(false)).hasMessageContaining("closed");
-            assertThatThrownBy(connection::rollback).hasMessageContaining("closed");
-            assertThatThrownBy(connection::clearWarnings).hasMessageContaining("closed");
+        begin("resolving", "");
+        pay("next user");
+        socket.losesAnswer = true;
+        connection.setAutoCommit(true);
+        assertThatThrownBy(connection.unwrap(PGConnection.class)::getCopyAPI).hasMessageContaining("closed");
+        assertThatThrownBy(() -> connection.setAutoCommit(false)).hasMessageContaining("closed");
+        assertThatThrownBy(connection::rollback).hasMessageContaining("closed");
+        assertThatThrownBy(connection::clearWarnings).hasMessageContaining("closed");
+    }
+
+    /** It opens a connection only when one is needed, so that the newest socket is the one in use. */
+    private static HikariDataSource hikari(String database, int size) {
+        var pool = new HikariDataSource();
+        pool.setDriverClassName(ResolvingDriver.class.getName());
+        pool.setJdbcUrl(url.formatted(database));
+        pool.setDataSourceProperties(login);
+        pool.setMinimumIdle(0);
+        pool.setMaximumPoolSize(size);
+        return pool;
+    }
+
+    /** HikariCP reads its system property when it starts. */
+    private static HikariDataSource hikariWith(String option) throws SQLException {
+        var property = option.substring("-D".length()).split("=", 2);
+        var pool = hikari("resolving", 2);
+        System.setProperty(property[0], property[1]);
+        try {
+            pool.getConnection().close();
+        } finally {
+            System.clearProperty(property[0]);
         }
+        return pool;
+    }
+
+    /** However slow the test is, this pool lends a connection without testing it. */
+    private static HikariDataSource hikariInAHurry() throws SQLException {
+        return hikariWith("-Dcom.zaxxer.hikari.aliveBypassWindowMs=3600000");
+    }
+
+    private static BasicDataSource dbcpWithoutTheExtension() {
+        var pool = new BasicDataSource();
+        pool.setDriverClassName(ResolvingDriver.class.getName());
+        pool.setUrl(url.formatted("template1"));
+        login.forEach((name, value) -> pool.addConnectionProperty((String) name, (String) value));
+        return pool;
+    }
+
+    private static void pay(DataSource pool, String id) throws SQLException {
+        try (var lent = pool.getConnection()) {
+            lent.setAutoCommit(false);
+            query(lent, "select pay('" + id + "')");
+            lent.commit();
+        }
+    }
+
+    /** The application catches the 40001 before it closes the connection. */
+    private static void loseACommit(Connection lent) throws Exception {
+        lent.setAutoCommit(false);
+        query(lent, "select pay('lost')");
+        LossySockets.newest.close();
+        assertThat(catchThrowableOfType(SQLException.class, lent::commit).getSQLState()).isEqualTo("40001");
+        lent.clearWarnings();
+        lent.rollback();
+    }
+
+    /** An error of close() would make a loop around this block pay twice. */
+    @Test
+    @Guards(P17)
+    void closingDoesNotSpoilARetryInsideOfTheBlock() throws Exception {
+        try (var pool = hikariInAHurry(); var lent = pool.getConnection()) {
+            loseACommit(lent);
+            pay(pool, "nested");
+        }
+        assertThat(rows("nested")).isOne();
+    }
+
+    @Test
+    @Guards(P17)
+    void hikariLendsTheLostConnectionOnceMoreAndThatGives40001() throws Exception {
+        try (var pool = hikariInAHurry()) {
+            try (var lent = pool.getConnection()) {
+                loseACommit(lent);
+            }
+            try (var lent = pool.getConnection()) {
+                assertThat(catchThrowableOfType(SQLException.class, () -> lent.setAutoCommit(false)).getSQLState())
+                        .isEqualTo("40001");
+            }
+            pay(pool, "third attempt");
+        }
+    }
+
+    @Test
+    @Guards(P17)
+    void withThePrintedOptionARetryAtOnceCommits() throws Exception {
+        try (var pool = hikariWith(PrintedClients.blocks(Payers.PAGE, "Java").get(2))) {
+            try (var lent = pool.getConnection()) {
+                loseACommit(lent);
+            }
+            pay(pool, "second attempt");
+        }
+    }
+
+    @Test
+    @Guards(P17)
+    void underSpringHikariDropsTheLostConnectionAtOnce() throws Exception {
+        try (var pool = hikariInAHurry()) {
+            var transactions = new TransactionTemplate(new JdbcTransactionManager(pool));
+            assertThatThrownBy(() -> transactions.executeWithoutResult(_ -> {
+                new JdbcTemplate(pool).execute("select pay('spring')");
+                assertThatCode(LossySockets.newest::close).doesNotThrowAnyException();
+            })).hasMessageContaining("was not committed");
+            pay(pool, "spring");
+
+            transactions.executeWithoutResult(_ -> {
+                new JdbcTemplate(pool).execute("select pay('spring without an answer')");
+                LossySockets.newest.losesAnswer = true;
+            });
+            pay(pool, "after spring");
+        }
+    }
+
+    /** The listener runs inside of Spring's handling of the failed commit, and is the application all the same. */
+    @Test
+    @Guards(P17)
+    void onlySpringsOwnRollbackRaises08007Again() throws Exception {
+        var told = new ArrayList<Integer>();
+        try (var pool = dbcpWithoutTheExtension()) {
+            var transactions = new TransactionTemplate(new JdbcTransactionManager(pool));
+            assertThatThrownBy(() -> transactions.executeWithoutResult(_ -> {
+                new JdbcTemplate(pool).execute("notify paid");
+                var lent = DataSourceUtils.getConnection(pool);
+                TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+                    @Override
+                    public void afterCompletion(int status) {
+                        assertThatCode(lent::rollback).doesNotThrowAnyException();
+                        told.add(status);
+                    }
+                });
+                LossySockets.newest.losesAnswer = true;
+            })).extracting(Payers::stateOf).isEqualTo("08007");
+        }
+        assertThat(told).isEqualTo(List.of(TransactionSynchronization.STATUS_UNKNOWN));
     }
 
     @Test
@@ -309,7 +449,8 @@ class ResolvingDriverTest {
         pay("no token");
         socket.losesAnswer = true;
         assertThat(commitFails("08007")).hasMessageContaining("no commit token");
-        assertThat(catchThrowableOfType(SQLException.class, connection::rollback).getSQLState()).isEqualTo("08007");
+        connection.rollback();
+        connection.clearWarnings();
     }
 
     @Test
@@ -329,11 +470,7 @@ class ResolvingDriverTest {
     @Test
     @Guards(P17)
     void springReportsItsRollbackInPlaceOf08007() {
-        try (var pool = new HikariDataSource()) {
-            pool.setDriverClassName(ResolvingDriver.class.getName());
-            pool.setJdbcUrl(url.formatted("template1"));
-            pool.setDataSourceProperties(login);
-            pool.setMaximumPoolSize(1);
+        try (var pool = hikari("template1", 1)) {
             var transactions = new TransactionTemplate(new JdbcTransactionManager(pool));
             assertThatThrownBy(() -> transactions.executeWithoutResult(_ -> {
                 new JdbcTemplate(pool).execute("notify paid");
