@@ -30,7 +30,8 @@ type session struct {
 	// An answer of the session's own server, and whether it is from after the login.
 	own       *answer
 	confirmed bool
-	end       func()
+	// end closes the socket. probe sends TCP keepalives, which a host resets if it has rebooted since the login.
+	end, probe func()
 }
 
 // A server can be promoted anew between an answer and the login, so only a later answer is final.
@@ -169,6 +170,9 @@ func (c *cluster) judge(sessions []*session, primary *answer) {
 	c.primary, c.lackingSince = primary, time.Time{}
 	for _, s := range sessions {
 		if s.isConfirmedBy(primary) {
+			if s.own != nil && (s.own.Started != primary.Started || s.own.Timeline != primary.Timeline) {
+				s.probe() // Only the server's host knows whether the login came before that change, or after it.
+			}
 			s.own, s.confirmed = primary, true
 			c.id, c.unusable = primary.ClusterID, false
 		} else if c.sessions[s] && s.sharesClusterWith(primary) && primary.Timeline > s.own.Timeline {

@@ -227,6 +227,8 @@ func (n *fakeNode) serveSQL(peer net.Conn) {
 		state.atLogin()
 	}
 	s.Send(&pgproto3.AuthenticationOk{})
+	s.Send(&pgproto3.ParameterStatus{Name: "standard_conforming_strings", Value: "on"})
+	s.Send(&pgproto3.ParameterStatus{Name: "client_encoding", Value: "UTF8"})
 	s.Send(&pgproto3.BackendKeyData{ProcessID: 1, SecretKey: make([]byte, 4)})
 	n.change(s.ready)
 	for sql, argument := "", ""; s.Flush() == nil; {
@@ -291,6 +293,8 @@ func (s *fakeSession) execute(sql, argument string) string {
 	switch {
 	case s.frozen || sql == "WAIT" || sql == question && s.refusal == "silence":
 		return "silent"
+	case sql == "CRASH":
+		return "lost"
 	case sql == "FAIL":
 		refusal = "23505"
 	case sql == question && s.refusal != "":

@@ -253,3 +253,16 @@ func TestNoGoroutineOutlivesTheConnections(t *testing.T) {
 	_, _ = first.Close(t.Context()), second.Close(t.Context())
 	await(t, "it ends", func() bool { return watchers() == 0 })
 }
+
+func TestTheConfigOfAPoolServesAnotherPool(t *testing.T) {
+	f := newFake(t)
+	first := must(NewPool(t.Context(), f.url()))
+	defer first.Close()
+	second := must(NewPoolWithConfig(t.Context(), first.Config()))
+	defer second.Close()
+	conn := must(second.Acquire(t.Context()))
+	defer conn.Release()
+	expect(t, "warnings", timesLogged("level=WARN"), 0)
+	f.freezeAndPromote(1)
+	expectClosed(t, conn.Conn())
+}

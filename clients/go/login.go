@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"reflect"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 )
 
 const (
@@ -151,6 +153,9 @@ func (f *follower) prepare(ctx context.Context, config *pgx.ConnConfig) (err err
 		}
 		return given.AfterConnect(ctx, conn)
 	}
+	config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
+		return given.BuildFrontend(&reader{Reader: r}, w)
+	}
 	if l.cluster == nil {
 		return nil
 	}
@@ -239,6 +244,12 @@ func (l *login) validate(ctx context.Context, conn *pgconn.PgConn) error {
 			_ = tcp.SetLinger(0)
 		}
 		_ = sock.Conn.Close()
+	}
+	s.probe = func() {
+		// With Linux's highest count, a break of the network takes longer to end the connection than by default.
+		if tcp, ok := sock.Conn.(*net.TCPConn); ok {
+			_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: -1, Count: 127})
+		}
 	}
 	l.watched.Store(sock)
 	l.cluster.watch(s)

@@ -55,8 +55,13 @@ func NewPoolWithConfig(ctx context.Context, config *pgxpool.Config) (*pgxpool.Po
 		shouldPing = func(_ context.Context, p pgxpool.ShouldPingParams) bool { return p.IdleDuration > time.Second }
 	}
 	config.BeforeConnect = func(ctx context.Context, login *pgx.ConnConfig) error {
+		// The Config() of another pool of this package has this hook already, with that pool's parameters.
+		if outer, ok := ctx.Value(login).(*bool); ok {
+			*outer = true
+		}
 		if beforeConnect != nil {
-			if err := beforeConnect(ctx, login); err != nil {
+			var isPrepared bool
+			if err := beforeConnect(context.WithValue(ctx, login, &isPrepared), login); err != nil || isPrepared {
 				return err
 			}
 		}
