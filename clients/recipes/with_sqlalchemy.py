@@ -3,10 +3,12 @@ import os
 import time
 
 import psycopg
-from sqlalchemy import create_engine, exc, text
+from sqlalchemy import create_engine, event
+from sqlalchemy import exc, text
 
 url = os.environ["CLUSTER_URL"]
-engine = create_engine("postgresql+psycopg://", creator=lambda: psycopg.connect(url), pool_pre_ping=True)
+engine = create_engine("postgresql+psycopg://", pool_pre_ping=True)
+event.listen(engine, "do_connect", lambda dialect, record, args, params: psycopg.connect(url, **params))
 
 while True:
     try:

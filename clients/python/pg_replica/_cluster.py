@@ -43,6 +43,11 @@ class Session:
             return answer.cluster_id == self.own.cluster_id and answer.place.node == self.own.place.node
         return answer.started == self.started
 
+    def confirm(self, answer: Answer) -> None:
+        if self.own and (self.own.started, self.own.timeline) != (answer.started, answer.timeline):
+            self.socket.probe()  # Only the server's host knows whether the login came before that change, or after it.
+        self.own, self.confirmed = answer, True
+
     def shares_cluster_with(self, answer: Answer) -> bool:
         return self.own is not None and answer.cluster_id == self.own.cluster_id
 
@@ -116,7 +121,7 @@ class Cluster:
     def _run(self) -> None:
         pause = CALM_SECONDS
         while self._sessions:
-            time.sleep(pause)
+            threading.Event().wait(pause)  # The tests of applications replace time.sleep().
             pause = CALM_SECONDS
             try:
                 if self._check_sessions():
@@ -137,7 +142,7 @@ class Cluster:
         closed = 0
         for session in sessions:
             if primary and session.is_confirmed_by(primary):
-                session.own, session.confirmed = primary, True
+                session.confirm(primary)
                 self.trust(primary)
             if not session.socket.is_open():
                 self._sessions.pop(session.socket, None)

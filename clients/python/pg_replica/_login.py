@@ -6,14 +6,16 @@ An answer of the HTTP port only changes the order of the hosts. The driver still
 from __future__ import annotations
 
 import asyncio
+import concurrent.futures
 import copy
 import functools
 import os
 import re
 import sys
+import threading
 import time
-from collections.abc import Mapping
-from typing import Any, NamedTuple
+from collections.abc import Callable, Mapping
+from typing import Any, NamedTuple, TypeVar
 from urllib.parse import unquote
 
 from ._cluster import LOG, SEARCH_SECONDS, Cluster, Session, is_failing_over
@@ -27,6 +29,7 @@ WHO_IS_THERE = (
     "pg_catalog.current_setting('pg_replica.http_listen', true)"
 )
 
+_T = TypeVar("_T")
 _clusters: dict[tuple[Node, ...], Cluster] = {}
 
 
@@ -120,7 +123,7 @@ class Login:
             time.sleep(SEARCH_SECONDS)
 
     async def find_async(self) -> None:
-        while self.cluster and not self.cluster.unusable and await asyncio.to_thread(self._must_wait):  # noqa: ASYNC110
+        while self.cluster and not self.cluster.unusable and await _in_own_thread(self._must_wait):  # noqa: ASYNC110
             await asyncio.sleep(SEARCH_SECONDS)
 
     def _must_wait(self) -> bool:
@@ -188,7 +191,7 @@ class Login:
 
     async def prove_async(self, started: int, http_listen: str | None) -> None:
         if self._heard:
-            await asyncio.to_thread(self.prove, started, http_listen)
+            await _in_own_thread(lambda: self.prove(started, http_listen))
         else:
             self.prove(started, http_listen)
 
@@ -200,6 +203,21 @@ class Login:
     def is_replaced(self) -> bool:
         """Whether the last find() has found a later primary than that of this login."""
         return bool(self._session and self._primary and self._session.is_ended_by(self._primary))
+
+
+async def _in_own_thread(call: Callable[[], _T]) -> _T:
+    """asyncio.to_thread() would wait for a place in the default executor, which the application may have filled."""
+    result: concurrent.futures.Future[_T] = concurrent.futures.Future()
+
+    def run() -> None:
+        if result.set_running_or_notify_cancel():
+            try:
+                result.set_result(call())
+            except BaseException as error:
+                result.set_exception(error)
+
+    threading.Thread(target=run, name="pg_replica login", daemon=True).start()
+    return await asyncio.wrap_future(result)
 
 
 def _what_is_missing(nodes: tuple[Node, ...], http_listen: str | None, answers: list[Answer]) -> str:

@@ -40,6 +40,14 @@ class Socket(NamedTuple):
             copy.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             copy.shutdown(socket.SHUT_RDWR)
 
+    def probe(self) -> None:
+        """Sends TCP keepalives, which a host resets if it has rebooted since the login."""
+        with contextlib.suppress(OSError), self._copy() as copy:
+            # With Linux's highest count, a break of the network takes longer to end the connection than by default.
+            copy.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 127)
+            copy.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 1)
+            copy.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+
     def _is_at(self, descriptor: int) -> bool:
         try:
             return Socket.of(descriptor)[1:] == self[1:]

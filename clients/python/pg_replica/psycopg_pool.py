@@ -7,26 +7,47 @@ and more seconds between them. These pools check all idle connections as soon as
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Any
+import types
+from typing import TYPE_CHECKING, Any, get_origin
 
+import psycopg
 import psycopg_pool
 
 from .psycopg import AsyncConnection, Connection
 
 __all__ = ["AsyncConnectionPool", "ConnectionPool"]
 
-if TYPE_CHECKING:  # Before version 3.2 the pools are not generic.
-    _Pool = psycopg_pool.ConnectionPool[Connection[Any]]
-    _AsyncPool = psycopg_pool.AsyncConnectionPool[AsyncConnection[Any]]
-else:
-    _Pool, _AsyncPool = psycopg_pool.ConnectionPool, psycopg_pool.AsyncConnectionPool
+if TYPE_CHECKING:
+    from psycopg.rows import TupleRow
+    from psycopg_pool import AsyncConnectionPool as _AsyncPool
+    from psycopg_pool import ConnectionPool as _Pool
+    from typing_extensions import TypeVar
+
+    _C = TypeVar("_C", bound=psycopg.Connection[Any], default=Connection[TupleRow])
+    _A = TypeVar("_A", bound=psycopg.AsyncConnection[Any], default=AsyncConnection[TupleRow])
+else:  # Before version 3.2 the pools are not generic.
+    _C = _A = Any
+
+    class _Pool(psycopg_pool.ConnectionPool):
+        __class_getitem__ = classmethod(types.GenericAlias)
+
+    class _AsyncPool(psycopg_pool.AsyncConnectionPool):
+        __class_getitem__ = classmethod(types.GenericAlias)
 
 
-class ConnectionPool(_Pool):
-    def __init__(self, conninfo: Any = "", **kwargs: Any) -> None:
+def _mixed(ours: type, given: Any) -> Any:
+    """The application's connection_class, such as Connection[DictRow], with this library's mixed in."""
+    given = get_origin(given) or given or ours
+    if issubclass(ours, given):
+        return ours
+    return given if issubclass(given, ours) else type(given.__name__, (ours, given), {"__module__": __name__})
+
+
+class ConnectionPool(_Pool[_C]):
+    def __init__(self, conninfo: Any = "", *, connection_class: type[_C] | None = None, **kwargs: Any) -> None:
         check: Any = kwargs.get("check")
 
-        def check_all_if_dead(connection: Connection[Any]) -> None:
+        def check_all_if_dead(connection: _C) -> None:
             try:
                 check(connection)
             finally:
@@ -35,20 +56,20 @@ class ConnectionPool(_Pool):
 
         if check:
             kwargs["check"] = check_all_if_dead
-        super().__init__(conninfo, **{"connection_class": Connection, **kwargs})
+        super().__init__(conninfo, connection_class=_mixed(Connection, connection_class), **kwargs)
 
-    def putconn(self, conn: Connection[Any]) -> None:
+    def putconn(self, conn: _C) -> None:
         is_dead = conn.broken
         super().putconn(conn)
         if is_dead and not self.closed:
             self.check()
 
 
-class AsyncConnectionPool(_AsyncPool):
-    def __init__(self, conninfo: Any = "", **kwargs: Any) -> None:
+class AsyncConnectionPool(_AsyncPool[_A]):
+    def __init__(self, conninfo: Any = "", *, connection_class: type[_A] | None = None, **kwargs: Any) -> None:
         check: Any = kwargs.get("check")
 
-        async def check_all_if_dead(connection: AsyncConnection[Any]) -> None:
+        async def check_all_if_dead(connection: _A) -> None:
             try:
                 await check(connection)
             finally:
@@ -57,9 +78,9 @@ class AsyncConnectionPool(_AsyncPool):
 
         if check:
             kwargs["check"] = check_all_if_dead
-        super().__init__(conninfo, **{"connection_class": AsyncConnection, **kwargs})
+        super().__init__(conninfo, connection_class=_mixed(AsyncConnection, connection_class), **kwargs)
 
-    async def putconn(self, conn: AsyncConnection[Any]) -> None:
+    async def putconn(self, conn: _A) -> None:
         is_dead = conn.broken
         await super().putconn(conn)
         if is_dead and not self.closed:

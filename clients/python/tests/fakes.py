@@ -10,6 +10,7 @@ import threading
 import time
 
 BOOL, INT8, TEXT = 16, 20, 25
+TCP_REPAIR = 19
 _numbers = itertools.count(1)
 
 
@@ -230,6 +231,10 @@ class _Session:
         refusal = self.cluster.refusal if "was_committed" in sql else "42000" if verb == "FAIL" else None
         if refusal == "silence" or verb == "WAIT":
             _ignore(self.peer)
+        if verb == "REBOOT":  # Acknowledges the statement, and then closes the socket without a packet.
+            self.peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
+            self.peer.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 1)
+            raise EOFError
         if refusal:
             self.status = b"I" if self.status == b"I" else b"E"
             self.send(b"E", f"SERROR\0C{refusal}\0Mrefused\0\0".encode())

@@ -2,14 +2,17 @@
 
 import asyncio
 import contextlib
+import os
+import socket
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import asyncpg
 import psycopg
 import psycopg2.extras
 import pytest
-from fakes import Cluster, wait_until
+from fakes import TCP_REPAIR, Cluster, wait_until
 
 import pg_replica.asyncpg
 import pg_replica.psycopg
@@ -321,3 +324,59 @@ def test_the_name_of_a_lost_host_is_not_looked_up_during_the_failover(cluster, m
         cluster.freeze_and_promote()
         pytest.raises(psycopg.OperationalError, connection.execute, "WAIT")
     assert cluster.nodes[1].port in looked_up and cluster.nodes[0].port not in looked_up
+
+
+def young_session(cluster):
+    """The watcher gets no answer after this login, until the test sets http to None."""
+    cluster.primary.at_login = lambda: setattr(cluster.primary, "http", b"")
+    return pg_replica.psycopg.connect(cluster.url(), autocommit=True)
+
+
+@pytest.mark.parametrize(("later_start", "later_timeline"), [(0, 0), (1, 0), (0, 1)])
+def test_a_young_session_probes_a_server_that_has_changed_since_its_answer(cluster, later_start, later_timeline):
+    with young_session(cluster) as connection, socket.socket(fileno=os.dup(connection.fileno())) as copy:
+        cluster.primary.started += later_start
+        cluster.timeline += later_timeline
+        cluster.primary.http = None
+        cluster.await_questions()
+        assert (copy.getsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE) == 1) == bool(later_start or later_timeline)
+        connection.execute("SELECT 1")
+
+
+def test_a_young_session_ends_when_its_host_has_rebooted_and_is_the_primary_again(cluster):
+    def come_back():
+        wait_until(lambda: "REBOOT" in cluster.statements and not cluster.primary.sessions)
+        cluster.primary.started += 1
+        cluster.promote(0)
+        cluster.primary.http = None
+
+    with socket.socket() as trial:
+        try:
+            trial.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 1)
+        except OSError:
+            pytest.skip("the fake node needs CAP_NET_ADMIN to forget a connection")
+    with young_session(cluster) as connection:
+        threading.Thread(target=come_back).start()
+        pytest.raises(psycopg.OperationalError, connection.execute, "REBOOT")
+
+
+@pytest.mark.parametrize("connect", [pg_replica.psycopg.AsyncConnection.connect, pg_replica.asyncpg.connect])
+def test_a_login_needs_no_place_in_the_default_executor(cluster, connect):
+    async def log_in():
+        loop, done = asyncio.get_running_loop(), threading.Event()
+        loop.set_default_executor(ThreadPoolExecutor(1))
+        loop.run_in_executor(None, done.wait)
+        try:
+            await (await asyncio.wait_for(connect(cluster.url()), 10)).close()
+        finally:
+            done.set()
+
+    asyncio.run(log_in())
+
+
+def test_the_watcher_does_not_use_a_sleep_that_the_application_has_replaced(cluster, monkeypatch):
+    sleepers, sleep = set(), time.sleep
+    monkeypatch.setattr(time, "sleep", lambda seconds: sleepers.add(threading.current_thread().name) or sleep(seconds))
+    with pg_replica.psycopg.connect(cluster.url()):
+        cluster.await_questions()
+    assert "pg_replica" not in sleepers

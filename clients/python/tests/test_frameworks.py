@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import functools
 import itertools
 
 import django
@@ -14,10 +15,13 @@ from django.conf import settings
 from django.db import DatabaseError, OperationalError, connections, transaction
 from django.db.utils import ConnectionHandler
 from fakes import wait_until
+from manual import printed
+from psycopg.rows import DictRow
 
 import pg_replica.psycopg
 import pg_replica.psycopg2
 import pg_replica.psycopg_pool
+import pg_replica.sqlalchemy
 from pg_replica import _login
 
 settings.configure(USE_TZ=True, TIME_ZONE="UTC")
@@ -64,6 +68,37 @@ def test_an_async_pool_drops_all_dead_connections_at_the_first(cluster, checks):
     asyncio.run(use())
 
 
+class Own(psycopg.Connection):
+    pass
+
+
+class OwnAsync(psycopg.AsyncConnection):
+    pass
+
+
+@pytest.mark.parametrize("given", [psycopg.Connection[DictRow], pg_replica.psycopg.Connection[DictRow], Own])
+def test_a_pool_is_generic_and_follows_with_the_class_of_the_application(cluster, given):
+    generic = pg_replica.psycopg_pool.ConnectionPool[psycopg.Connection[DictRow]]
+    with generic(cluster.url(), connection_class=given, min_size=1, timeout=10, open=False) as pool:
+        with pool.connection() as connection:
+            assert isinstance(connection, Own) == (given is Own)
+        cluster.freeze_and_promote()
+        with pytest.raises(psycopg.OperationalError), pool.connection() as connection:
+            connection.execute("SELECT 1")
+
+
+@pytest.mark.parametrize("given", [psycopg.AsyncConnection[DictRow], OwnAsync])
+def test_an_async_pool_is_generic_and_takes_the_class_of_the_application(cluster, given):
+    async def use():
+        generic = pg_replica.psycopg_pool.AsyncConnectionPool[psycopg.AsyncConnection[DictRow]]
+        pool = generic(cluster.url(), connection_class=given, min_size=1, timeout=10, open=False)
+        async with pool, pool.connection() as connection:
+            assert isinstance(connection, pg_replica.psycopg.AsyncConnection)
+            assert isinstance(connection, OwnAsync) == (given is OwnAsync)
+
+    asyncio.run(use())
+
+
 @with_check
 def test_the_control_is_psycopg_pools_own_pool(cluster):
     check = psycopg_pool.ConnectionPool.check_connection
@@ -89,20 +124,68 @@ def test_a_pool_of_psycopg2(cluster):
     ("when", "refusal", "error"),
     [("after", None, None), ("before", None, "OperationalError"), ("after", "42501", "DatabaseError")],
 )
-def test_sqlalchemy(cluster, driver, when, refusal, error):
+@pytest.mark.parametrize("with_creator", [False, True])
+def test_sqlalchemy(cluster, driver, when, refusal, error, with_creator):
     def pay():
         with engine.begin() as connection:
             connection.execute(sqlalchemy.text("INSERT"))
 
     connect = getattr(pg_replica, driver).connect
-    engine = sqlalchemy.create_engine(
-        f"postgresql+{driver}://", creator=lambda: connect(cluster.url()), pool_pre_ping=True
-    )
+    options = {"creator": lambda: connect(cluster.url())} if with_creator else {}
+    engine = sqlalchemy.create_engine(f"postgresql+{driver}://", pool_pre_ping=True, **options)
+    if not with_creator:
+        pg_replica.sqlalchemy.follow(engine, cluster.url())
     cluster.lose_commit, cluster.refusal = when, refusal
     assert pytest.raises(sqlalchemy.exc.DBAPIError, pay).typename == error if error else pay() is None
     pay()
     engine.dispose()
     assert len(cluster.committed) == 1 + (when == "after")
+
+
+def load_json(connection):
+    oid = psycopg.postgres.types["json"].oid
+    return connection.adapters.get_loader(oid, psycopg.pq.Format.TEXT)(oid).load(b"1")
+
+
+def own_loads(text):
+    return "own"
+
+
+@with_sqlalchemy_2
+@pytest.mark.parametrize("heading", ["SQLAlchemy", "SQLAlchemy without the library"])
+def test_the_engines_of_the_manual_keep_the_adapters_of_the_dialect(cluster, monkeypatch, heading):
+    create = functools.partial(sqlalchemy.create_engine, json_deserializer=own_loads)
+    monkeypatch.setattr(sqlalchemy, "create_engine", create)
+    engine = printed(heading, 0, "engine", cluster.url() if heading == "SQLAlchemy" else cluster.plain_url())
+    with engine.connect() as connection:
+        assert load_json(connection.connection.driver_connection) == "own"
+    engine.dispose()
+
+
+@with_sqlalchemy_2
+@pytest.mark.parametrize("driver", ["psycopg", "asyncpg"])
+def test_an_async_engine_follows_and_keeps_the_adapters_of_the_dialect(cluster, driver):
+    from sqlalchemy.ext.asyncio import create_async_engine
+
+    async def use():
+        engine = create_async_engine(f"postgresql+{driver}://", json_deserializer=own_loads)
+        async with pg_replica.sqlalchemy.follow(engine, cluster.url()).connect() as connection:
+            raw = (await connection.get_raw_connection()).driver_connection
+            assert driver == "asyncpg" or load_json(raw) == "own"
+            cluster.freeze_and_promote()
+            with pytest.raises(sqlalchemy.exc.DBAPIError):
+                await connection.execute(sqlalchemy.text("WAIT"))
+        await engine.dispose()
+
+    asyncio.run(use())
+
+
+def test_sqlalchemy_marks_an_08007_as_a_lost_connection(cluster):
+    engine = pg_replica.sqlalchemy.follow(sqlalchemy.create_engine("postgresql+psycopg2://"), cluster.url())
+    cluster.lose_commit, cluster.refusal = "after", "42501"
+    with pytest.raises(sqlalchemy.exc.DatabaseError) as raised, engine.begin() as connection:
+        connection.execute(sqlalchemy.text("INSERT"))
+    assert raised.typename == "DatabaseError" and raised.value.connection_invalidated
 
 
 @pytest.fixture
@@ -181,3 +264,8 @@ def test_django_takes_the_hosts_in_its_own_settings_too(cluster, database):
     cluster.freeze_and_promote()
     database.cursor().execute("SELECT 1")
     wait_until(lambda: cluster.primary.sessions)
+
+
+@with_django_pool
+def test_djangos_pool_takes_a_class_with_a_type_of_rows(database):
+    database({"min_size": 1, "connection_class": psycopg.Connection[DictRow]}).cursor().execute("SELECT 1")

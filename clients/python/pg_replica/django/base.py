@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import importlib
 import types
-from typing import Any
+from typing import Any, get_origin
 
 from django.db.backends.postgresql import base
 
@@ -16,7 +16,7 @@ _ours = importlib.import_module("pg_replica." + base.Database.__name__)
 
 def _class_for(pool: Any) -> type:
     """Django makes the pool itself, so its connections do what the pools of pg_replica.psycopg_pool do."""
-    given = pool.connection_class
+    given: Any = get_origin(pool.connection_class) or pool.connection_class
 
     def execute(self: Any, query: Any, *args: Any, **kwargs: Any) -> Any:
         try:
