@@ -206,7 +206,7 @@ final class StateCodec {
         out.i64(peer.levelAtMillis());
         out.i64(peer.confirmedAtMillis());
         out.i64(peer.oneWaySinceMillis());
-        out.i64(peer.connectedAtMillis());
+        out.bool(peer.reconnected());
         Words.writeTimeline(out, peer.history().ahead());
         out.optional(peer.history().differsIn(), Words::writeVoter);
         out.bool(peer.history().reusesNumber());

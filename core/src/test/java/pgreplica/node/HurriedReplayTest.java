@@ -51,6 +51,15 @@ class HurriedReplayTest {
     }
 
     @Test
+    void aStreamThatDiedWhileNobodyWroteIsGivenUpToo() {
+        cluster.run(8000);
+        afterANetworkOutageOf("n2");
+        commitWithout("n2", "n3");
+        cluster.run(7000);
+        assertThat(isHurried("n2")).isTrue();
+    }
+
+    @Test
     void aStandbyWhoseDiskHangsKeepsItsQueries() {
         commitWithout("n2", "n3");
         cluster.run(9000);

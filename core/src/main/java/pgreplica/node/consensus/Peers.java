@@ -75,9 +75,9 @@ public final class Peers {
             if (peer.status().isEmpty()) continue;
             var member = new Member(node.node(), peer.status().get().incarnation());
             var name = Names.replication(member.node(), member.incarnation(), before.timeline());
-            boolean stalled = before.flushed().isAfter(Quorum.confirmed(before, name))
-                    && !Quorum.confirmed(turn, member).isAfter(Quorum.confirmed(before, name));
-            if (!stalled) turn.putPeer(node.node(), peer.withConfirmedAt(turn.now));
+            boolean moved = Quorum.confirmed(turn, member).isAfter(Quorum.confirmed(before, name));
+            boolean stalled = before.flushed().isAfter(Quorum.confirmed(before, name)) && !moved;
+            if (!stalled) turn.putPeer(node.node(), peer.withConfirmedAt(turn.now, moved));
         }
     }
 }

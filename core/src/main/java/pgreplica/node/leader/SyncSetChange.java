@@ -88,7 +88,7 @@ public final class SyncSetChange {
             if (peer.heardAtMillis() != turn.now || peer.format() < Format.SECOND) continue;
             var said = peer.status().get();
             // A standby whose disk hangs confirms nothing either, and to cancel its queries brings no commit sooner.
-            boolean brokeOff = peer.connectedAtMillis() > peer.confirmedAtMillis() || !Quorum.hasStream(turn, node);
+            boolean brokeOff = peer.reconnected() || !Quorum.hasStream(turn, node);
             if (said.streaming() ? brokeOff && !Quorum.confirms(turn, node) : !said.endProven())
                 turn.send(node, new PeerMessage.CatchUp());
         }

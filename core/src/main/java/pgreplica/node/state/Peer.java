@@ -23,12 +23,12 @@ import pgreplica.node.message.Releases;
  *                          never
  * @param oneWaySinceMillis since when it has spoken here without being reached from here, or has been reached without
  *                          speaking; 0: both work, or neither
- * @param connectedAtMillis when the connection from here was last made; 0: never
+ * @param reconnected       the connection from here was made anew, and its confirmed position has not moved since
  */
 public record Peer(boolean connected, Optional<VoterId> voter, String clusterId, Optional<NodeStatus> status,
         Reach reached,
         long heardAtMillis, long idleSinceMillis, long levelAtMillis, long confirmedAtMillis,
-        long oneWaySinceMillis, long connectedAtMillis, History history) {
+        long oneWaySinceMillis, boolean reconnected, History history) {
     /**
      * How its appointments compare with those of this node ({@code SetBack}).
      *
@@ -56,49 +56,49 @@ public record Peer(boolean connected, Optional<VoterId> voter, String clusterId,
     }
 
     public static final Peer UNKNOWN = new Peer(false, Optional.empty(), "", Optional.empty(), Reach.NONE, 0, 0, 0, 0,
-            0, 0, History.SAME);
+            0, false, History.SAME);
 
     public Peer withConnection(long nowMillis) {
         return new Peer(true, voter, clusterId, status, reached, heardAtMillis, idleSinceMillis, levelAtMillis,
-                confirmedAtMillis, nowMillis, nowMillis, history);
+                confirmedAtMillis, nowMillis, true, history);
     }
 
     public Peer withoutConnection() {
         return new Peer(false, voter, clusterId, status, reached, heardAtMillis, idleSinceMillis, levelAtMillis,
-                confirmedAtMillis, 0, connectedAtMillis, history);
+                confirmedAtMillis, 0, reconnected, history);
     }
 
     public Peer heard(VoterId from, String cluster, NodeStatus said, long nowMillis) {
         long unreached = connected ? 0 : oneWaySinceMillis == 0 ? nowMillis : oneWaySinceMillis;
         return new Peer(connected, Optional.of(from), cluster, Optional.of(said), reached.with(said), nowMillis,
                 idleSinceMillis,
-                levelAtMillis, confirmedAtMillis, unreached, connectedAtMillis, history);
+                levelAtMillis, confirmedAtMillis, unreached, reconnected, history);
     }
 
     public Peer withReach(Reach now) {
         return new Peer(connected, voter, clusterId, status, now, heardAtMillis, idleSinceMillis, levelAtMillis,
-                confirmedAtMillis, oneWaySinceMillis, connectedAtMillis, history);
+                confirmedAtMillis, oneWaySinceMillis, reconnected, history);
     }
 
     public Peer with(History compared) {
         return new Peer(connected, voter, clusterId, status, reached, heardAtMillis, idleSinceMillis, levelAtMillis,
-                confirmedAtMillis, oneWaySinceMillis, connectedAtMillis, compared);
+                confirmedAtMillis, oneWaySinceMillis, reconnected, compared);
     }
 
     public Peer withIdleSince(long sinceMillis) {
         return new Peer(connected, voter, clusterId, status, reached, heardAtMillis, sinceMillis, levelAtMillis,
-                confirmedAtMillis, oneWaySinceMillis, connectedAtMillis, history);
+                confirmedAtMillis, oneWaySinceMillis, reconnected, history);
     }
 
     public Peer withLevelAt(long nowMillis) {
         return new Peer(connected, voter, clusterId, status, reached, heardAtMillis, idleSinceMillis, nowMillis,
-                confirmedAtMillis, oneWaySinceMillis, connectedAtMillis, history);
+                confirmedAtMillis, oneWaySinceMillis, reconnected, history);
     }
 
-    public Peer withConfirmedAt(long nowMillis) {
+    /** @param moved it has confirmed more, and did not merely have nothing to confirm */
+    public Peer withConfirmedAt(long nowMillis, boolean moved) {
         return new Peer(connected, voter, clusterId, status, reached, heardAtMillis, idleSinceMillis, levelAtMillis,
-                nowMillis,
-                oneWaySinceMillis, connectedAtMillis, history);
+                nowMillis, oneWaySinceMillis, reconnected && !moved, history);
     }
 
     /** Whether the node was only heard again with the same status, and before anybody could take it for lost. */
