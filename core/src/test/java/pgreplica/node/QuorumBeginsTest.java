@@ -218,6 +218,6 @@ class QuorumBeginsTest {
         cluster.kill("n2");
         cluster.run(100);
         assertThat(Quorum.state(new Turn(cluster.member("n1").state, cluster.now)))
-                .endsWith(": only 0 of them answer, commits wait");
+                .endsWith(": none of them answers, commits wait");
     }
 }

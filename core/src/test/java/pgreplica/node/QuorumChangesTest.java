@@ -241,7 +241,7 @@ class QuorumChangesTest {
         write();
         cluster.run(2000);
         assertThat(Quorum.state(new Turn(cluster.member("n1").state, cluster.now)))
-                .endsWith(": only 1 of them answer, commits wait");
+                .endsWith(": only 1 of them answers, commits wait");
         wish(SyncWish.OFF);
         var off = new Turn(cluster.member("n1").state, cluster.now);
         assertThat(Quorum.mode(off)).isEqualTo("off");

@@ -68,8 +68,9 @@ public final class Quorum {
         var setting = setting(turn, sync);
         if (!turn.observed.isPrimary()) return setting;
         int answering = answering(turn, sync);
-        boolean starved = answering < sync.standbys();
-        return setting + (starved ? ": only " + answering + " of them answer, commits wait" : "");
+        if (answering >= sync.standbys()) return setting;
+        return setting + ": " + (answering == 0 ? "none" : "only " + answering) + " of them "
+                + (answering > 1 ? "answer" : "answers") + ", commits wait";
     }
 
     /**
