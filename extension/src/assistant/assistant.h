@@ -199,9 +199,11 @@ extern void pgr_refused_files_tend(void);
 extern void pgr_cleanup_command_tend(void); /* cleanup_command.c */
 extern void pgr_checkpoint_tend(void);		/* checkpoint.c */
 
-/* checkpoint_pace.c: a turn of the assistant during a checkpoint; whether that needs the child; and the child. */
+/* checkpoint_pace.c */
+extern void pgr_pace_begin(void);
 extern void pgr_pace_hurry(void);
-extern bool pgr_pace_awaits_sync(void);
+extern bool pgr_pace_finds_no_queue(void); /* the pace is slower than the disk */
+extern bool pgr_pace_awaits_sync(void);	   /* so the child is needed */
 extern void pgr_pace_sync_loop(void);
 
 /* Copies the next slot in use, from *index on, and moves *index behind it; false: there is none.  May wait for a lock.

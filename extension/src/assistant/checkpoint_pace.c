@@ -31,7 +31,13 @@
 #include "base/process.h"
 
 /* Twice the default of checkpoint_flush_after, which is what sends the pages to the disk. */
-#define BATCH_PAGES 64
+#define LEAST_BATCH 64
+/* On a fast disk the syncs would take most of the time, so the batch doubles after each quick one. */
+#define MOST_BATCH 512
+#define QUICK_SYNC_MS 25
+#define SLOW_SYNC_MS 100
+/* These cover 50 MB, which is more than a cgroup lets pass in a burst. */
+#define SYNCS_WITHOUT_QUEUE 16
 #define TURN_MS 20
 /* The checkpointer writes a page in less time than the shortest sleep takes. */
 #define SPINS 2000
@@ -41,6 +47,9 @@
 /* A byte from the assistant asks for a sync, and the child sends it back afterwards. */
 static int ends[2] = {-1, -1};
 static bool awaits_sync = false;
+static int64 asked_ms;
+static int batch = LEAST_BATCH;
+static int quick_syncs = 0; /* in a row */
 
 bool
 pgr_pace_awaits_sync(void)
@@ -71,6 +80,7 @@ pgr_pace_sync_loop(void)
 static void
 ask_for_sync(void)
 {
+	asked_ms = pgr_now_ms();
 	if (ends[0] >= 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) == 0)
 		awaits_sync = write(ends[0], "", 1) == 1;
 }
@@ -83,13 +93,35 @@ wait_for_sync(void)
 	(void) WaitLatchOrSocket(MyLatch, WL_LATCH_SET | WL_SOCKET_READABLE | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, ends[0],
 							 TURN_MS, PG_WAIT_EXTENSION);
 	awaits_sync = read(ends[0], &byte, 1) != 1;
+	if (pgr_now_ms() - asked_ms > SLOW_SYNC_MS)
+		batch = LEAST_BATCH;
+	if (pgr_now_ms() - asked_ms >= QUICK_SYNC_MS)
+		quick_syncs = 0;
+	else if (!awaits_sync)
+	{
+		batch = Min(2 * batch, MOST_BATCH);
+		quick_syncs++;
+	}
+}
+
+void
+pgr_pace_begin(void)
+{
+	batch = LEAST_BATCH;
+	quick_syncs = 0;
+}
+
+bool
+pgr_pace_finds_no_queue(void)
+{
+	return quick_syncs >= SYNCS_WITHOUT_QUEUE;
 }
 
 /* Works for one turn of the assistant, or until its other tasks are wanted. */
 void
 pgr_pace_hurry(void)
 {
-	static unsigned pages = 0;
+	static int pages = 0;
 	Latch *checkpointer = PgrCheckpointerLatch();
 	int64 until_ms = pgr_now_ms() + TURN_MS;
 	int looks = 0;
@@ -104,7 +136,8 @@ pgr_pace_hurry(void)
 		{
 			SetLatch(checkpointer);
 			looks = 0;
-			if (++pages % BATCH_PAGES == 0)
+			pages = (pages + 1) % batch;
+			if (pages == 0)
 				ask_for_sync();
 		}
 		else if (++looks > SPINS)

@@ -174,6 +174,25 @@ class LongCheckpointTest {
         }
     }
 
+    /** Only a stop has a time limit that the pace of a fast disk could use up. */
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    @Guards(P11)
+    void onlyAStopMakesItsCheckpointImmediateOnAFastDisk(boolean stops) {
+        try (var cluster = Cluster.of(3).set("shared_buffers", "512MB").set("max_wal_size", "4GB")
+                .start()) {
+            var former = cluster.awaitPrimary();
+            former.sql("postgres", "create unlogged table staging with (fillfactor = 10) as select repeat('x', 900) "
+                    + "limit 0; insert into staging select repeat('x', 900) from generate_series(1, 40000)", LIMIT);
+            long mark = former.logMark();
+            if (stops) former.stop();
+            else former.sql("postgres", "select pg_replica.failover()", LIMIT);
+            cluster.awaitPrimaryOtherThan(former);
+            assertThat(former.logSince(mark).matches("(?s).*checkpoint starting: (immediate|fast).*"))
+                    .as(former::describe).isEqualTo(stops);
+        }
+    }
+
     @Test
     @Guards(P11)
     void unloggedTablesAreWrittenBeforeThePause() {
