@@ -214,6 +214,9 @@ extern bool pgr_slot_next(int *index, ReplicationSlot *copy);
 extern bool pgr_slot_is_ours(const ReplicationSlot *slot);
 extern bool pgr_slot_is_named_for_a_node(const char *name);
 
+/* A delayed standby connects only when its delay is over.  Only the name of its slot tells it from a lost reader. */
+#define pgr_slot_is_of_delayed_standby(slot) (strncmp(NameStr((slot)->data.name), "delayed", strlen("delayed")) == 0)
+
 /* In any process: the slots of the nodes that vote, how many, and the majority of all voters; 0: not known. */
 extern uint32 pgr_slots_of_voters(char names[][PGR_NAME_SIZE], int *n);
 

@@ -21,9 +21,6 @@
 #include "settings/settings.h"
 #include "state/state_directory.h"
 
-/* A delayed standby connects only when its delay is over.  Only the name of its slot tells it from a lost reader. */
-#define DELAYED "delayed"
-
 static bool
 is_among(const PgrSlotNames *names, const char *name)
 {
@@ -234,9 +231,8 @@ pgr_slots_of_others(char *names, size_t size, XLogRecPtr unread)
 		if (SlotIsLogical(&slot) && RecoveryInProgress() &&
 			GetConfigOption(PGR_SLOT_EXTENSION_SETTING, true, false) != NULL)
 			continue;
-		if (!XLogRecPtrIsInvalid(unread) &&
-			(!SlotIsPhysical(&slot) || XLogRecPtrIsInvalid(slot.data.restart_lsn) || slot.data.restart_lsn > unread ||
-			 strncmp(NameStr(slot.data.name), DELAYED, strlen(DELAYED)) == 0))
+		if (!XLogRecPtrIsInvalid(unread) && (!SlotIsPhysical(&slot) || XLogRecPtrIsInvalid(slot.data.restart_lsn) ||
+											 slot.data.restart_lsn > unread || pgr_slot_is_of_delayed_standby(&slot)))
 			continue;
 		if (n++ > 0)
 			strlcat(names, ", ", size);

@@ -53,7 +53,7 @@ is_watched(const ReplicationSlot *slot, XLogRecPtr fork)
 {
 	return SlotIsPhysical(slot) && slot->data.persistency == RS_PERSISTENT && !pgr_slot_is_ours(slot) &&
 		   strncmp(NameStr(slot->data.name), PGR_FOLLOWER_PREFIX, strlen(PGR_FOLLOWER_PREFIX)) != 0 &&
-		   (slot->data.restart_lsn > fork || PgrSlotIsLost(slot));
+		   ((slot->data.restart_lsn > fork && !pgr_slot_is_of_delayed_standby(slot)) || PgrSlotIsLost(slot));
 }
 
 void

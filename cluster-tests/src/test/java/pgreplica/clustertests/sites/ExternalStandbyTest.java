@@ -53,7 +53,15 @@ class ExternalStandbyTest {
             Await.condition("its slot is past the fork", LIMIT, () -> next.sql("select restart_lsn > (select max("
                     + "fork_lsn) from pg_replica.history()) from pg_replication_slots where slot_name = 'reports'")
                     .single().equals("t"), standby::describe);
+            // Nobody reads from these two either, as after the restart of a delayed standby.
+            next.sql("checkpoint");
+            next.sql("select pg_create_physical_replication_slot(name, true)"
+                    + " from unnest('{delayed, gone}'::name[]) name");
             next.sql("app", "insert into rows values (3), (4)");
+            Await.condition("check() names the slot that is gone", Duration.ofSeconds(130),
+                    () -> next.sql(UNREAD).column(0).toString().contains("gone"), next::describe);
+            assertThat(next.sql(UNREAD).column(0).toString()).doesNotContain("delayed");
+            next.sql("select pg_drop_replication_slot(name) from unnest('{delayed, gone}'::name[]) name");
             Await.condition("check() names it", Duration.ofSeconds(130),
                     () -> next.sql(UNREAD).column(0).contains("reports"), next::describe);
             next.sql("select pg_reload_conf()");
