@@ -96,6 +96,12 @@ pgr_conninfo_limit_was_short(void)
 	silences++;
 }
 
+void
+pgr_conninfo_limit_was_enough(void)
+{
+	silences = 0;
+}
+
 /*
  * With a password and TLS up to eight answers are waited for, and a quarter of
  * the election timeout is long for one.  A server that looks its clients up may

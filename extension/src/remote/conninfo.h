@@ -13,6 +13,9 @@ extern int pgr_conninfo_limit_ms(void);
 /* A server was silent for that long: the next attempts of this process may take another time. */
 extern void pgr_conninfo_limit_was_short(void);
 
+/* The next attempt has the shortest limit again. */
+extern void pgr_conninfo_limit_was_enough(void);
+
 /*
  * Builds the conninfo for node number "node" of pgr_config.nodes, with the
  * addresses that are known at this moment.  With "dbname" NULL it is one for

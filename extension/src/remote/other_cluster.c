@@ -392,6 +392,8 @@ look(PgrQuery *query, PgrOtherCluster *seen)
 		seen->silent = query->outcome == PGR_OUTCOME_NO_ANSWER;
 		return false;
 	}
+	/* A hang that is over must not delay the takeover of a site that is lost later. */
+	pgr_conninfo_limit_was_enough();
 	/* A primary that has just accepted the login runs, even if it is too slow to answer. */
 	seen->may_have_primary = logs_in;
 	patience_ends_ms = pgr_now_ms() + ANSWER_WITHIN_MS;

@@ -24,8 +24,8 @@ public final class FollowedCluster {
 
     /** The host asks a primary that is followed once a second. */
     private static final long ANSWERS_WITHIN_MILLIS = 2500;
-    private static final String IF_LOST = "; if that site is lost, wait 5 s and call again: its loss is certain 15 s"
-            + " after its last answer";
+    private static final String IF_LOST = "; if that site is lost, wait 5 s and call again: it counts as lost about"
+            + " 15 s after its last answer. If only the link is down, both sites will then take writes";
 
     private FollowedCluster() {}
 

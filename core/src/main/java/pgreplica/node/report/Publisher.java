@@ -216,7 +216,8 @@ public final class Publisher {
         if (!oneWay.isEmpty()) return oneWay;
         if (peer.status().isEmpty()) return "it was not seen since this node started";
         String last = peer.status().get().reason();
-        return "last seen " + (turn.now - peer.heardAtMillis()) + " ms ago"
+        long millis = turn.now - peer.heardAtMillis();
+        return (millis == 0 ? "its connection has just ended" : "last seen " + millis + " ms ago")
                 + (last.isEmpty() ? "" : "; before that: " + last);
     }
 
