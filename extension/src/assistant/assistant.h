@@ -98,6 +98,7 @@ typedef struct PgrAssistantShared
 	PgrTaskCell login;
 	char login_node[PGR_NAME_SIZE];
 	bool login_port_only;
+	bool login_after_restart;
 	PgrTaskCell sync; /* the assistant alone raises "asked", when it reports a failure */
 	uint32 n_wishes;
 	PgrSlotWish wishes[PGR_SLOT_WISHES];
@@ -162,7 +163,7 @@ extern PGDLLEXPORT void pgr_assistant_main(Datum argument);
 
 /* For the node worker; none of these waits. */
 extern void pgr_assistant_checkpoint(void);
-extern void pgr_assistant_try_login(const char *node, bool port_only);
+extern void pgr_assistant_try_login(const char *node, bool port_only, bool after_restart);
 extern void pgr_assistant_flush(void); /* all WAL that is written by now */
 extern void pgr_assistant_slots(const PgrSlotWish *wishes, int n, uint32 majority);
 extern void pgr_assistant_copy_slots(const PgrSlotWish *wishes, int n);

@@ -34,6 +34,7 @@ static uint64 request = 0;
 static uint64 start_request = 0;
 static char node[PGR_NAME_SIZE];
 static bool port_only;
+static bool after_restart;
 static bool is_for_start;
 static bool is_primary;
 
@@ -72,6 +73,7 @@ pgr_login_trial_is_due(PgrChild *child)
 	is_for_start = !due && of_start.asked != of_start.answered;
 	strlcpy(node, due ? pgr_assistant->login_node : start->primary, sizeof(node));
 	port_only = pgr_assistant->login_port_only;
+	after_restart = pgr_assistant->login_after_restart;
 	SpinLockRelease(&pgr_assistant->mutex);
 	if (of_start.collected != of_start.answered)
 		pgr_next_start_answer(of_start.ok ? "" : of_start.detail);
@@ -141,7 +143,7 @@ log_in_for_start(PgrQuery *query)
 static void
 log_in_for_handover(PgrQuery *query)
 {
-	bool restarts = is_primary && !port_only && pg_atomic_read_u64(&pgr_assistant->health_failing_ms) == 0;
+	bool restarts = is_primary && after_restart && pg_atomic_read_u64(&pgr_assistant->health_failing_ms) == 0;
 	const char *how = restarts ? use_next_settings() : "";
 	bool passed = log_in(query) || (port_only && query->outcome != PGR_OUTCOME_NO_ANSWER);
 

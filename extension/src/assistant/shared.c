@@ -44,11 +44,12 @@ pgr_assistant_checkpoint(void)
 }
 
 void
-pgr_assistant_try_login(const char *node, bool port_only)
+pgr_assistant_try_login(const char *node, bool port_only, bool after_restart)
 {
 	SpinLockAcquire(&pgr_assistant->mutex);
 	strlcpy(pgr_assistant->login_node, node, sizeof(pgr_assistant->login_node));
 	pgr_assistant->login_port_only = port_only;
+	pgr_assistant->login_after_restart = after_restart;
 	pgr_assistant->login.asked++;
 	SpinLockRelease(&pgr_assistant->mutex);
 	pgr_assistant_wake();

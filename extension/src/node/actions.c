@@ -363,7 +363,7 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 			pgr_opening_hold_logins(true);
 			break;
 		case PGR_ACTION_TryLogin:
-			pgr_assistant_try_login(action->TryLogin.node, action->TryLogin.port_only);
+			pgr_assistant_try_login(action->TryLogin.node, action->TryLogin.port_only, action->TryLogin.after_restart);
 			break;
 		case PGR_ACTION_TryStart:
 			pgr_login_trial_before_start(action->TryStart.primary);

@@ -475,7 +475,7 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(36, ForgetFailure, )                                                                      \
 	ACTION(38, Remember, U32(followed) U32(timeline) I64(commits_end))                               \
 	ACTION(41, AllowDecoding, I64(end))                                                              \
-	ACTION(45, TryLogin, STR(node) BOOL(port_only))                                                  \
+	ACTION(45, TryLogin, STR(node) BOOL(port_only) BOOL(after_restart))                              \
 	ACTION(46, TryStart, STR(primary))                                                               \
 	ACTION(50, KeepReaders, I64(until_ms) I64(end))                                                  \
 	ACTION(55, HoldLogins, )                                                                         \

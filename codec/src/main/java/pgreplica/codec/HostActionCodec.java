@@ -151,10 +151,11 @@ public final class HostActionCodec {
                 out.u8(31);
                 out.i64(untilMillis);
             }
-            case Action.TryLogin(var node, var portOnly) -> {
+            case Action.TryLogin(var node, var portOnly, var afterRestart) -> {
                 out.u8(45);
                 Words.writeNode(out, node);
                 out.bool(portOnly);
+                out.bool(afterRestart);
             }
             case Action.TryStart(var primary) -> {
                 out.u8(46);
@@ -322,7 +323,7 @@ public final class HostActionCodec {
             case 32 -> new Action.GoOnStopping();
             case 36 -> new Action.ForgetFailure();
             case 33 -> new Action.ShutDown(in.str());
-            case 45 -> new Action.TryLogin(Words.readNode(in), in.bool());
+            case 45 -> new Action.TryLogin(Words.readNode(in), in.bool(), in.bool());
             case 46 -> new Action.TryStart(Words.readNode(in));
             case 34 -> new Action.HurryReplay(in.i64());
             case 35 -> new Action.PrimaryIsAt(Words.readLsn(in));

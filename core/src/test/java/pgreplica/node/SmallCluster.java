@@ -407,7 +407,7 @@ final class SmallCluster {
                 member.unflushedBytes = 0;
             }
             case Action.Checkpoint() -> member.inbox.add(CHECKPOINTED);
-            case Action.TryLogin(var node, var portOnly) -> member.inbox.add(
+            case Action.TryLogin(var node, var portOnly, _) -> member.inbox.add(
                     members.get(node).refusesLogins && !portOnly
                             ? new Event.TaskDone(Event.Task.LOGIN, false, "refuses")
                             : LOGGED_IN);

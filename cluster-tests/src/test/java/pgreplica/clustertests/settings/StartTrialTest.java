@@ -48,6 +48,10 @@ class StartTrialTest {
             awaitRefusal(primary, RESTART, primary.name(), "invalid sslmode value");
             setOptions(primary, "sslmode=require");
             awaitRefusal(primary, "select pg_replica.failover()", "cannot take over", "does not support SSL");
+            // A failover after a crash would work.
+            Await.condition("both standbys can take over", LIMIT, () -> primary
+                    .sql("select count(*) from pg_replica.members() where can_take_over").single().equals("2"),
+                    primary::describe);
             assertThat(starts(cluster)).isEqualTo(starts);
 
             setOptions(primary, "sslmode=prefer");

@@ -59,7 +59,7 @@ public final class LoginTrial {
         turn.prepared = turn.prepared.withLogins(results);
         if (next.isEmpty() || runs(turn)) return;
         // A standby whose port answers is better than a primary whose port does not, even if it refuses a login now.
-        begin(turn, next.get(), next.equals(Primary.node(turn)) || Logins.isPrimaryUnreachable(turn));
+        begin(turn, next.get(), next.equals(Primary.node(turn)) || Logins.isPrimaryUnreachable(turn), false);
     }
 
     private static void noteStreams(Turn turn) {
@@ -107,23 +107,21 @@ public final class LoginTrial {
         }
     }
 
-    /** A primary tries its logins with the settings of its next start, and these may have changed. */
-    static void repeatSoon(Turn turn) {
-        for (var node : Membership.standbys(turn)) invited(turn, node);
-    }
-
     public static void invited(Turn turn, NodeId by) {
         turn.prepared = turn.prepared.tried(by, 0);
     }
 
-    /** Replaces a trial that runs; the host answers only the last one. */
+    /**
+     * The trial for a planned handover, after which this server restarts. It replaces a trial that runs; the host
+     * answers only the last one.
+     */
     static void begin(Turn turn, NodeId node) {
-        begin(turn, node, false);
+        begin(turn, node, false, true);
     }
 
-    private static void begin(Turn turn, NodeId node, boolean portOnly) {
+    private static void begin(Turn turn, NodeId node, boolean portOnly, boolean afterRestart) {
         turn.prepared = turn.prepared.with(new Login(node, turn.now, true, Optional.empty())).tried(node, turn.now);
-        turn.act(new Action.TryLogin(node, portOnly));
+        turn.act(new Action.TryLogin(node, portOnly, afterRestart));
     }
 
     /** Returns whether the same node has given the same answer before. */

@@ -20,17 +20,8 @@ public final class PendingRestarts {
 
     public static void told(Turn turn, ServerStart server, boolean wouldNotStart) {
         turn.restarts = turn.restarts.withOwn(wouldNotStart);
-        boolean changedLogins = changeLogins(turn);
         learn(turn, turn.self(), server);
         LoginTrial.invite(turn);
-        if (turn.observed.isPrimary() && (changedLogins || changeLogins(turn))) LoginTrial.repeatSoon(turn);
-    }
-
-    /** Whether the server here will log in to the others in another way after its restart. */
-    static boolean changeLogins(Turn turn) {
-        var waiting = turn.restarts.server(turn.self()).waiting();
-        return waiting.contains("pg_replica.conninfo_options") || waiting.contains("pg_replica.passfile")
-                || waiting.contains("pg_replica.replication_user");
     }
 
     /** Tells a node when the server here started, and which of its settings wait for a restart. */

@@ -135,17 +135,11 @@ public final class RollingRestart {
         for (var node : Membership.standbys(turn)) {
             if (SwitchoverTarget.obstacle(turn, node).isPresent()) continue;
             refusal = Logins.failure(turn, turn.self(), node)
-                    .filter(_ -> !mayAdmitAfterRestart(turn, node))
+                    .filter(_ -> !turn.restarts.server(node).waiting().contains("listen_addresses"))
                     .map(why -> "is the primary, and " + node + " cannot take over: " + why);
             if (refusal.isEmpty()) break;
         }
         return refusal;
-    }
-
-    /** The primary tries its login with the options of its next start, for which a standby may need its own. */
-    private static boolean mayAdmitAfterRestart(Turn turn, NodeId node) {
-        var waiting = turn.restarts.server(node).waiting();
-        return waiting.contains("listen_addresses") || !waiting.isEmpty() && PendingRestarts.changeLogins(turn);
     }
 
     private static boolean isWell(Turn turn, NodeId node) {

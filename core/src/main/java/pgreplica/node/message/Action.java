@@ -176,7 +176,7 @@ public sealed interface Action {
     record HurryReplay(long untilMillis) implements Plain {}
 
     /** Log in to the node's Postgres for replication, and leave. Answered by {@link Event.Task#LOGIN}. */
-    record TryLogin(NodeId node, boolean portOnly) implements Plain {}
+    record TryLogin(NodeId node, boolean portOnly, boolean afterRestart) implements Plain {}
 
     /**
      * Try the next start now, and the login to the primary that would follow it. Answered by {@link Event.ServerWaits},
