@@ -120,6 +120,16 @@ class RefusedLoginsTest {
     }
 
     @Test
+    void aRestartThatBringsOtherOptionsForLoginsIsNotRefused() {
+        start(3, Mode.OFF, "n3", "n2", "n3");
+        cluster.change("n1", "pg_replica.conninfo_options");
+        cluster.run(100);
+        cluster.give("n1", request(1, "restart", "dry_run"));
+        cluster.run(2000);
+        assertThat(cluster.last("n1", Action.Reply.class).toString()).contains("ok=true", "n1 switches over");
+    }
+
+    @Test
     void aStandbyWithPriorityZeroIsNotTried() {
         start(3, Mode.OFF, "n3", "n2");
         cluster.give("n2", new Event.FailoverConfigured(0, 5000, -1, 0));

@@ -135,11 +135,19 @@ public final class RollingRestart {
         for (var node : Membership.standbys(turn)) {
             if (SwitchoverTarget.obstacle(turn, node).isPresent()) continue;
             refusal = Logins.failure(turn, turn.self(), node)
-                    .filter(_ -> !turn.restarts.server(node).waiting().contains("listen_addresses"))
+                    .filter(_ -> !mayLogInAfterRestart(turn, node))
                     .map(why -> "is the primary, and " + node + " cannot take over: " + why);
             if (refusal.isEmpty()) break;
         }
         return refusal;
+    }
+
+    /** The trials that are known were made with the settings in force. That of the handover has the next ones. */
+    private static boolean mayLogInAfterRestart(Turn turn, NodeId node) {
+        var own = turn.restarts.server(turn.self()).waiting();
+        return turn.restarts.server(node).waiting().contains("listen_addresses")
+                || own.contains("pg_replica.conninfo_options") || own.contains("pg_replica.passfile")
+                || own.contains("pg_replica.replication_user");
     }
 
     private static boolean isWell(Turn turn, NodeId node) {
