@@ -63,6 +63,8 @@ class SuccessorWithAWitnessTest {
             var next = cluster.others(former).getFirst();
             former.sql("postgres", "create table big with (fillfactor = 10, autovacuum_enabled = off) as select id, "
                     + "0 as n, repeat('x', 900) from generate_series(1, 12000) as id", LIMIT);
+            // Otherwise the update's scan would change every page, by its hint bits.
+            former.sql("postgres", "select count(*) from big", LIMIT);
             former.sql("postgres", "checkpoint", LIMIT);
             awaitReplayed(next, former);
             next.sql("postgres", "checkpoint", LIMIT);
