@@ -97,7 +97,7 @@ build promote_test promote_test.c ../fuzz/host.c ../src/node/promote.c ../src/re
 "$work/promote_test" "$work"
 build role_test role_test.c ../fuzz/host.c ../src/base/text.c
 "$work/role_test"
-build gate_test gate_test.c ../fuzz/host.c ../src/base/text.c "$(through pfree)"
+build gate_test gate_test.c ../fuzz/host.c ../src/base/text.c ../src/receiver/dead_stream.c "$(through pfree)"
 "$work/gate_test"
 build addresses_test addresses_test.c ../fuzz/host.c ../src/peers/socket.c
 "$work/addresses_test"
