@@ -51,7 +51,7 @@ class SuccessorWithAWitnessTest {
         }
     }
 
-    /** The checkpoint takes a minute. Commits go on before it has ended, so they have not waited for it. */
+    /** The checkpoint takes a minute, which is twice as long as a commit is waited for here. */
     @ParameterizedTest
     @ValueSource(strings = {"crash", "reboot"})
     @Guards(P11)
@@ -85,8 +85,8 @@ class SuccessorWithAWitnessTest {
                 } else {
                     former.kill();
                 }
-                writer.awaitRowAfter(System.nanoTime(), _ -> true, LIMIT.multipliedBy(2));
-                writer.awaitRowAfter(System.nanoTime() + 2_000_000_000L, _ -> true, LIMIT.multipliedBy(2));
+                writer.awaitRowAfter(System.nanoTime(), _ -> true, Cluster.PRIMARY_LIMIT);
+                writer.awaitRowAfter(System.nanoTime() + 2_000_000_000L, _ -> true, Cluster.PRIMARY_LIMIT);
                 assertThat(next.sql(TIMELINE).single()).as(next::describe).isEqualTo(before);
             }
             Await.condition("the checkpoint has ended long before its hour", LIMIT,
