@@ -71,10 +71,7 @@ final class Inbox {
             case PeerMessage.HandoverGranted(var id, var heir) -> Requests.granted(turn, id, heir);
             case PeerMessage.CompareWal(var id, var summary) -> WalComparison.asked(turn, from, id, summary);
             case PeerMessage.WalCompared(var id, var finding) -> WalComparison.answered(turn, from, id, finding);
-            case PeerMessage.ServerWaits(var server) -> {
-                PendingRestarts.learn(turn, from, server);
-                StartTrial.answered(turn, from);
-            }
+            case PeerMessage.ServerWaits(var server) -> StartTrial.heard(turn, from, server);
             case PeerMessage.ServerWaitsQuestion() -> StartTrial.asked(turn, from);
             case PeerMessage.RestartServer(var startedMillis) -> RollingRestart.obey(turn, from, startedMillis);
             case PeerMessage.Appointments appointments -> SetBack.heard(turn, envelope, appointments);

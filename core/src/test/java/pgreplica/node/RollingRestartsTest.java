@@ -138,6 +138,23 @@ class RollingRestartsTest {
     }
 
     @Test
+    void whatAReloadHasFoundIsNotTakenForTheResultOfTheTrial() {
+        cluster.member("n3").ignores = Action.TryStart.class::isInstance;
+        cluster.give("n1", request(7, "restart", "all", "dry_run"));
+        cluster.run(200);
+        cluster.change("n3", "pg_replica.conninfo_options");
+        cluster.run(1000);
+        assertThat(cluster.last("n1", Action.Reply.class)).isEmpty();
+
+        var tried = new ServerStart(cluster.member("n3").startedMillis, cluster.member("n3").waiting, "no login");
+        cluster.give("n3", new Event.ServerWaits(tried, false));
+        cluster.give("n3", new Event.TaskDone(Event.Task.START_TRIAL, true, ""));
+        cluster.run(200);
+        assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().text())
+                .isEqualTo("n3 would not come back as wanted: no login");
+    }
+
+    @Test
     void aServerWhoseFilesBreakDuringTheRoundStays() {
         assertThat(breakDuringTheRound("n3")).startsWith("n3 would not come back as wanted: no key; restarted before");
         assertThat(restarted()).containsExactly("n2");

@@ -8,6 +8,7 @@ import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Texts;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.ServerStart;
 import pgreplica.node.state.Restarts.Trials;
 import pgreplica.node.state.Turn;
 
@@ -51,7 +52,16 @@ public final class StartTrial {
         turn.leaderNode().filter(node -> !node.equals(turn.self())).ifPresent(node -> PendingRestarts.tell(turn, node));
     }
 
-    public static void answered(Turn turn, NodeId node) {
+    /**
+     * A node tells each change at once, as after a reload, and that may cross the question. So only a message that
+     * repeats what is known is an answer.
+     */
+    public static void heard(Turn turn, NodeId node, ServerStart server) {
+        if (turn.restarts.server(node).equals(server)) answered(turn, node);
+        else PendingRestarts.learn(turn, node, server);
+    }
+
+    private static void answered(Turn turn, NodeId node) {
         var trials = turn.restarts.trials();
         var rest = new ArrayList<>(trials.awaited());
         if (rest.remove(node))
