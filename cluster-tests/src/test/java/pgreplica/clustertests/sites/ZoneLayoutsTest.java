@@ -39,7 +39,7 @@ class ZoneLayoutsTest {
     @Guards({P3, P11})
     void fiveNodesInThreeZones() throws IOException {
         try (var cluster = Cluster.of(5).start()) {
-            setUp(cluster, "Five nodes in three zones", 2, "a", "a", "b", "b", "c");
+            setUp(cluster, "Three zones", 2, "a", "a", "b", "b", "c");
             loseAndGoOn(cluster, pairOfThePrimary(cluster));
         }
     }
@@ -127,15 +127,15 @@ class ZoneLayoutsTest {
     void anotherRegion() throws IOException {
         try (var first = Cluster.of(1).start(); var second = Sites.found(1)) {
             var remote = second.nodes().getFirst();
-            var steps = Recipe.in(PAGE, "Another region");
+            var lag = Recipe.in(Sites.PAGE, "Start the standby cluster").get(1);
             Sites.name(second, "host=a1,a2,a3", first);
             Sites.follow("Start the standby cluster", 0, second);
             Sites.insert(first, 1);
             Sites.awaitFollowing(second, first);
             Sites.awaitRows(second, 1);
-            assertThat(steps.getFirst().outputOn(second, remote)).containsPattern("following +\\| +\\d+");
+            assertThat(lag.outputOn(second, remote)).containsPattern("following +\\| +\\d+");
             first.killAll();
-            steps.get(1).followOn(second, remote);
+            Sites.follow("When the first site is lost", 0, second);
             Sites.insert(second, 2);
             assertThat(Sites.rows(remote)).isEqualTo(2);
         }
