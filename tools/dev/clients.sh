@@ -11,6 +11,11 @@ fetch_node_package() {
         (cd "$1" && npm ci --ignore-scripts --loglevel=error >&2 && cp package-lock.json node_modules/installed.json)
 }
 
+# $1: the package's directory. Prisma would download an engine that only migrations need, and report its use.
+generate_prisma_client() {
+    PRISMA_SCHEMA_ENGINE_BINARY=/bin/true CHECKPOINT_DISABLE=1 npm --prefix "$1" --silent run generate
+}
+
 # Installs the Java library into an application for Spring Boot with the manual's command, and writes the application's
 # class path to the file $1. A build on another machine has no copy in Maven's local repository, so that is removed.
 install_java_library() (
@@ -50,6 +55,25 @@ commits_in_doubt() {
     host_mutants "$@" -Dtest=$test p17_history_is_skipped
 }
 
+# The last release's own test of commits in doubt, on this server: with the libraries of that release, and with these.
+former_clients() {
+    local former=$BUILD/former/$FORMER_RELEASE work=$BUILD/former-clients libraries
+    [ -d "$former/build" ] || die "former-clients needs the last release: run ./dev former-releases"
+    build
+    fetch_node_package "$BUILD/former-clients-node" || die "former-clients needs Node.js 20.19 or later"
+    tools/servers "$SERVERS" drivers
+    rm -rf "$work" && cp -a "$former" "$work"
+    cp -a "$BUILD/former-clients-node/node_modules" "$work/clients/node"
+    generate_prisma_client "$work/clients/node"
+    for libraries in "$former" "$ROOT"; do
+        say "the applications of $FORMER_RELEASE with the libraries in $libraries/clients"
+        cp -r "$libraries/clients/java/src" "$work/clients/java"
+        cp "$libraries"/clients/node/*.js "$work/clients/node"
+        env -u PGREPLICA_REPORTS PGREPLICA_BUILD="$BUILD" "$work/dev" cluster-tests -Dpgreplica.cheap=true \
+            -Dtest=CommitsInDoubtTest "-Dpgreplica.node=$work/clients/node" "-Dpgreplica.drivers=$SERVERS/drivers/run"
+    done
+}
+
 clients() {
     local work=$BUILD/clients drivers=$SERVERS/drivers/run properties=("-Dpgreplica.rounds=${ROUNDS:-1}")
     mkdir -p "$work"
@@ -58,8 +82,7 @@ clients() {
     need_pgbouncer
     command -v haproxy >/dev/null || install_packages haproxy
     if fetch_node_package "$work/node"; then
-        # Prisma would download an engine that only migrations need, and report its use.
-        PRISMA_SCHEMA_ENGINE_BINARY=/bin/true CHECKPOINT_DISABLE=1 npm --prefix "$work/node" --silent run generate
+        generate_prisma_client "$work/node"
         npm --prefix "$work/node" --silent run lint || die "lint of clients/node found what is above"
         properties+=("-Dpgreplica.node=$work/node")
     else

@@ -89,6 +89,8 @@ Long stages of ./dev release-tests or ./dev prove:
 ./dev former-releases [--pg 17]       build the former releases, in build/former, for the tests of upgrades
 ./dev script FILE                     run a test from outside of the repository, with this clone in $CHECKOUT
 ./dev clients                         the libraries and recipes of docs/clients.md, through five faults
+./dev former-clients                  the last release's applications on this server, with its libraries and with these
+./dev rhel-8                          build with RHEL 8's gcc, glibc and OpenSSL; an encrypted cluster of it fails over
 ./dev arm64                           build for arm64; the C tests, the twin test and a failover by emulation.
                                       With --syntax: only whether the C host compiles
 ./dev image [compose|kubernetes]      build the image, and run it under these two on test hosts. The names of

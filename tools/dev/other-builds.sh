@@ -21,6 +21,28 @@ hardened() {
     PGREPLICA_BUILD=$out cluster_tests --basic -Dpgreplica.cheap=true
 }
 
+# The source archive with the compiler, the libc and the OpenSSL of RHEL 8, which conda-forge has. Its server runs on
+# this machine's libc.
+rhel_8() {
+    local place=$SERVERS/rhel-8 out=$BUILD/rhel-8
+    [ "$(uname -m)" = x86_64 ] || die "rhel-8 needs an x86-64 machine"
+    from_conda_forge "$place" gcc_impl_linux-64=8.5 sysroot_linux-64=2.28 openssl=1.1.1 postgresql=15 ||
+        die "rhel-8 needs micromamba, mamba or conda"
+    translate
+    pack
+    rm -rf "$out" && mkdir "$out"
+    tar -C "$out" --strip-components=1 -xzf "$BUILD/pg_replica-$VERSION.tar.gz"
+    say "compiling C with gcc 8.5, glibc 2.28 and OpenSSL 1.1.1"
+    if ! PATH=$place/bin:$PATH nice make -s -j "$(nproc)" -C "$out" CC=x86_64-conda-linux-gnu-gcc \
+        PG_CONFIG="$place/bin/pg_config" 2>"$out/warnings" || [ -s "$out/warnings" ]; then
+        die "the build fails or has warnings:"$'\n'"$(cat "$out/warnings")"
+    fi
+    [[ $(readelf -d "$out/pg_replica.so") == *libssl.so.1.1* ]] || die "the library does not use OpenSSL 1.1.1"
+    cp "$out"/sql/*.sql "$out"
+    PGREPLICA_PG=15 PGREPLICA_PG_BIN_15=$place/bin PGREPLICA_BUILD=$out cluster_tests -Dcluster.forks=1 \
+        -Dtest='EncryptionTest#aNewClusterIsEncrypted*+aCaptureShowsNothingOfAFailover*'
+}
+
 # Debian does not have actionlint.
 workflows() {
     local place=$BUILD/actionlint

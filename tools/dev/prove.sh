@@ -27,6 +27,7 @@ stages_of_prove() {
     done
     stage cluster-tests --pg 16 -Dtest=SlotExtensionTest
     stages_in_turn "differential cassert" major-upgrade "major-upgrade 17 18" image "ROUNDS=3 clients"
+    [ "$(uname -m)" != x86_64 ] || stage rhel-8
     on_arm64
     for version in $SUPPORTED; do
         stage deb --pg "$version"

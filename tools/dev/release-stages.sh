@@ -42,6 +42,7 @@ stages_of_release() {
     stage differential --pg 17 slots
     stage major-upgrade 15 17 refusals asked whole removals undone rhel
     stage rpm
+    stage former-clients
     join_stages
 
     # These have limits of speed, so nothing runs beside them.
