@@ -14,13 +14,15 @@ release() {
     [ "$(id -u)" = 0 ] || die "release needs root: it builds each package in its own Debian"
     command -v apt-ftparchive >/dev/null || install_packages apt-utils
     command -v gpg >/dev/null || install_packages gpg
+    command -v npm >/dev/null || die "release needs npm, for the package of clients/node"
     key=$(signing_key)
     rpm_package
     rm -rf "$out" "$BUILD"/generated-*.o
     mkdir -p "$out/apt"
     cp "$BUILD/pg_replica-$VERSION.tar.gz" "$out"
     pgxn_archive "$out/pg_replica-$VERSION.tar.gz" "$out/pg_replica-$VERSION.zip"
-    (cd "$out" && sha256sum -- *.tar.gz *.zip) | sign "$key" --clearsign >"$out/SHA256SUMS.asc"
+    release_libraries "$out"
+    (cd "$out" && sha256sum -- *.tar.gz *.zip *.whl *.jar *.tgz) | sign "$key" --clearsign >"$out/SHA256SUMS.asc"
 
     for suite in $DEBIANS; do
         [[ " ${suites:-$DEBIANS} " == *" $suite "* ]] || continue
@@ -38,10 +40,28 @@ release() {
     [ ${#built[@]} != 0 ] || die "none of these servers can be had"
     apt_repository "$out/apt" "$key"
     for tree in "${built[@]}"; do try_released "$tree"; done
-    say "build/release: the source, PGXN's archive, and apt/ for a web server (docs/internals/releasing.md)"
+    say "build/release: the source, PGXN's archive, the client libraries, and apt/ (docs/internals/releasing.md)"
     [ ${#left_out[@]} = 0 ] || say "LEFT OUT, for want of the server: PostgreSQL $(with_commas "${left_out[@]}" |
         sed 's/,/, /g')"
 }
+
+# Builds the wheel, the jar and the npm tarball into the directory $1, and loads each from there.
+release_libraries() (
+    work=$(mktemp -d)
+    trap 'rm -rf "$work"' EXIT
+    say "the client libraries"
+    build_wheel "$1"
+    PYTHONPATH=$(echo "$1"/*.whl) "$PYTHON" -P -c 'import pg_replica.psycopg'
+    mkdir "$work/java" "$work/node"
+    cp -r clients/java/{pom.xml,src} "$work/java"
+    quiet_maven -f "$work/java/pom.xml" package
+    cp "$work"/java/target/pg-replica-jdbc-*[0-9].jar "$1"
+    "$JAVA_HOME/bin/javap" -cp "$(echo "$1"/*.jar)" pgreplica.jdbc.ResolvingDriver >/dev/null
+    npm pack --silent --pack-destination "$1" "$ROOT/clients/node" >/dev/null
+    cd "$work/node" || exit
+    npm install --prefix . --ignore-scripts --loglevel=error "$1"/*.tgz >/dev/null
+    node --input-type=module -e 'import { Pool } from "pg-replica-pool"'
+)
 
 # The folder, below build/, for the packages of the tree $1. It has the name that users find in their /etc/os-release.
 pool_of() { echo "release/apt/pool/$(sed -n 's/^VERSION_CODENAME=//p' "$SERVERS/$1/etc/os-release")"; }
