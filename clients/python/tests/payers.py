@@ -93,8 +93,14 @@ def in_psycopg2_pool():
     return pay
 
 
+def engine_of(create, driver, plain):
+    if IS_PLAIN:
+        return create(f"postgresql+{driver}://", **plain, **ENGINE)
+    return import_module("pg_replica.sqlalchemy").follow(create(f"postgresql+{driver}://", **ENGINE), URL)
+
+
 def in_engine(driver, module, with_session):
-    engine = sqlalchemy.create_engine(f"postgresql+{driver}://", creator=lambda: module.connect(URL), **ENGINE)
+    engine = engine_of(sqlalchemy.create_engine, driver, {"creator": lambda: module.connect(URL)})
 
     def pay(payment):
         with sqlalchemy.orm.Session(engine) if with_session else engine.begin() as work:
@@ -107,7 +113,7 @@ def in_engine(driver, module, with_session):
 
 def in_async_engine():
     creator = {"async_creator": lambda: three.AsyncConnection.connect(URL)}
-    engine = sqlalchemy.ext.asyncio.create_async_engine("postgresql+psycopg://", **creator, **ENGINE)
+    engine = engine_of(sqlalchemy.ext.asyncio.create_async_engine, "psycopg", creator)
 
     async def pay(payment):
         async with sqlalchemy.ext.asyncio.AsyncSession(engine) as session, session.begin():

@@ -174,6 +174,40 @@ class RaftTlsTest {
         }
     }
 
+    @Test
+    @Guards({P11, P12})
+    @Tag("long")
+    void anEncryptedClusterOfTheFormerReleaseIsUpgradedAndFailsOverMeanwhile() {
+        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
+        try (var cluster = logging().set("pg_replica.raft_tls", "on").syncMode("quorum").untraced().create()) {
+            cluster.install(former);
+            cluster.startAll();
+            cluster.awaitWhole().prepareLedger();
+            var old = cluster.awaitPrimary();
+            var writer = cluster.startWriter().awaitRows(20);
+            cluster.install(ServerCopy.builtFor(old.version()).orElseThrow());
+            cluster.others(old).getFirst().restart();
+            cluster.awaitWhole();
+            assertThat(old.sql("select count(distinct version) from pg_replica.members()").single()).isEqualTo("2");
+            for (var node : cluster.nodes()) awaitRows(cluster, node, _ -> TLS);
+
+            // One node of each release is left to elect.
+            writer.awaitRowAfter(old.kill(), _ -> true, Cluster.PRIMARY_LIMIT);
+            old.start();
+            cluster.awaitWhole();
+            cluster.others(old).getLast().restart();
+            var last = cluster.awaitWhole().awaitPrimary();
+            writer.awaitRows(20).stop();
+
+            assertThat(writer.acknowledgedButMissingFrom(last)).isEmpty();
+            assertThat(last.sql("select count(distinct version) from pg_replica.members()").single()).isEqualTo("1");
+            for (var node : cluster.nodes()) {
+                awaitRows(cluster, node, _ -> TLS);
+                assertThat(node.log()).as(node.name()).doesNotContain("speaks version 1");
+            }
+        }
+    }
+
     private static ClusterBuilder logging() {
         return Cluster.of(3).set("log_min_messages", "debug1").set("pg_replica.raft_tls", "off");
     }
