@@ -1,4 +1,4 @@
-"""Django with its pool, health checks and no library, as docs/clients.md prints it. HttpLibrariesTest runs this.
+"""Django with its pool, health checks and no library, as python/README.md prints it. HttpLibrariesTest runs this.
 
 For each line of input it serves one request, and prints how long that took. CONTROL=1 leaves out the recipe's class.
 """

@@ -1,4 +1,4 @@
-"""Runs what docs/clients.md prints. With PLAIN=1 in the environment, it runs with the plain drivers instead."""
+"""Runs what the README prints. With PLAIN=1 in the environment, it runs with the plain drivers instead."""
 
 import ast
 import asyncio
@@ -9,7 +9,7 @@ import textwrap
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parent.parent))
-PAGE = (Path(__file__).parents[3] / "docs/clients.md").read_text()
+PAGE = (Path(__file__).parents[1] / "README.md").read_text()
 IS_PLAIN = "PLAIN" in os.environ
 
 

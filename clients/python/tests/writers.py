@@ -1,4 +1,4 @@
-"""The applications of HttpLibrariesTest, which describes them. Each is built on a recipe of docs/clients.md."""
+"""The applications of HttpLibrariesTest, which describes them. Each is built on a recipe of the README."""
 
 import asyncio
 import contextlib

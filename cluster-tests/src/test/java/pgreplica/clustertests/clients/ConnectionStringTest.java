@@ -31,6 +31,10 @@ class ConnectionStringTest {
         return String.join("\n", Recipe.blocksIn("clients.md", heading).get(block));
     }
 
+    private static String javaRecipe(String heading, int block) throws IOException {
+        return String.join("\n", Recipe.blocksIn(PrintedClients.JAVA_README, heading).get(block));
+    }
+
     private static String parameters() throws IOException {
         return recipe("libpq: psql, psycopg", 0).replaceAll(".*\\?", "?");
     }
@@ -61,10 +65,10 @@ class ConnectionStringTest {
                         + "'{libpq,PDO,jdbc,rails,pgx,node,java}'::text[]))", LIMIT).column(0);
                 assertThat(strings.get(0)).isEqualTo("postgresql://db1:5432,db2:5432,db3:5432/app" + parameters());
                 assertThat(recipe("PHP", 0)).contains('"' + strings.get(1) + '"');
-                assertThat(recipe("JDBC without the library", 1))
+                assertThat(javaRecipe("JDBC without the library", 1))
                         .isEqualTo(strings.get(2).replace(":5432", "") + "&socketTimeout=3");
                 assertThat(strings.get(6).replace(":5432", "")).isEqualTo(recipe("JDBC", 3)).endsWith(Jdbc.FOLLOWING);
-                assertThat(recipe("Spring Boot", 0)).contains("url=" + recipe("JDBC", 3) + "\n");
+                assertThat(javaRecipe("Spring Boot", 0)).contains("url=" + recipe("JDBC", 3) + "\n");
                 assertThat(session.notices()).anyMatch(notice -> notice.contains("JDBC driver does not notice"));
                 assertThat(strings.get(3).replace("\"", "").lines()).hasSize(8)
                         .isSubsetOf(recipe("Rails", 0).replace("\"", "").lines().toList());

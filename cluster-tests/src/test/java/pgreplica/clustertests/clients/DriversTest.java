@@ -38,8 +38,9 @@ class DriversTest {
                 "Django without the library", "recipes/with_django.py",
                 "Rails", "recipes/with_rails.rb");
         for (var source : sources.entrySet()) {
+            var page = source.getValue().endsWith(".py") ? PrintedClients.PYTHON_README : "clients.md";
             assertThat(Files.readAllLines(CLIENTS.resolve(source.getValue())).stream().map(String::strip))
-                    .containsAll(Recipe.blocksIn("clients.md", source.getKey()).getFirst());
+                    .containsAll(Recipe.blocksIn(page, source.getKey()).getFirst());
         }
         assertThat(Files.readAllLines(CLIENTS.resolve("node/test/commits.test.js")).stream().map(String::strip))
                 .containsAll(Recipe.blocksIn(Payers.PAGE, "Node.js").getFirst());

@@ -37,6 +37,8 @@ import pgreplica.harness.run.Ports;
  * into the table "orders" every 50 ms.
  */
 public final class PrintedClients implements AutoCloseable {
+    static final String JAVA_README = "../clients/java/README.md";
+    static final String PYTHON_README = "../clients/python/README.md";
     /** Which of our libraries a client uses. */
     enum Library {
         NONE, JAVA, NODE
@@ -96,7 +98,7 @@ public final class PrintedClients implements AutoCloseable {
         client("rails", DRIVERS, "ruby", "-e", withLists(Files.readString(RECIPES.resolve("with_rails.rb"))));
         client("pgx", "env", urlFor("pgx"), System.getProperty("pgreplica.pgx"));
         pdo();
-        var without = blocks("JDBC without the library");
+        var without = blocks(JAVA_README, "JDBC without the library");
         hikari("JDBC with socketTimeout=3", without.get(1) + "&sslmode=disable", without.get(2));
     }
 
@@ -105,8 +107,8 @@ public final class PrintedClients implements AutoCloseable {
         python("HAProxy", withAddresses(blocks("proxies.md", "Clients of HAProxy").getFirst()));
         pgbouncer("PgBouncer behind HAProxy", blocks("proxies.md", "PgBouncer").stream()
                 .map(block -> block.replace("5000", ports.getFirst().toString())).toList(), ports.get(1));
-        asyncpg(withAddresses(blocks("asyncpg without the library").getFirst()));
-        hikari("JDBC through HAProxy", blocks("JDBC without the library").getFirst() + "&sslmode=disable", "");
+        asyncpg(withAddresses(blocks(PYTHON_README, "asyncpg without the library").getFirst()));
+        hikari("JDBC through HAProxy", blocks(JAVA_README, "JDBC without the library").getFirst() + "&sslmode=disable", "");
         if (NODE != null) postgresJs();
         return List.copyOf(names);
     }
@@ -165,7 +167,8 @@ public final class PrintedClients implements AutoCloseable {
 
     private void spring() throws IOException {
         var properties = write("application.properties",
-                withAddresses(blocks("Spring Boot").getFirst()) + "\n" + blocks(Payers.PAGE, "Java").get(1));
+                withAddresses(blocks(JAVA_README, "Spring Boot").getFirst()) + "\n"
+                        + blocks(Payers.PAGE, "Java").get(1));
         var libraries = Files.readString(Path.of(System.getProperty("pgreplica.spring"))).strip();
         client("Spring Boot", System.getProperty("java.home") + "/bin/java", "-XX:TieredStopAtLevel=1", "-cp",
                 libraries + ":" + Path.of("target/test-classes").toAbsolutePath(),

@@ -381,7 +381,8 @@ class ResolvingDriverTest {
     @Test
     @Guards(P17)
     void withThePrintedOptionARetryAtOnceCommits() throws Exception {
-        try (var pool = hikariWith(PrintedClients.blocks(Payers.PAGE, "Java").get(2))) {
+        var testEach = PrintedClients.blocks(PrintedClients.JAVA_README, "Dead connections in a pool").getFirst();
+        try (var pool = hikariWith(testEach)) {
             try (var lent = pool.getConnection()) {
                 loseACommit(lent);
             }
