@@ -19,11 +19,11 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
 
-/** The recipes of docs/operations.md for what replication does not bring to a new primary: statistics and cache. */
+/** The recipes of docs/runbooks.md for what replication does not bring to a new primary: statistics and cache. */
 @Tag("cluster")
 @Tag("turn")
 class NewPrimaryRecipesTest {
-    private static final String PAGE = "operations.md";
+    private static final String PAGE = "runbooks.md";
     private static final String DEAD_ROWS = "select n_dead_tup from pg_stat_user_tables where relname = 'orders'";
     private static final String CACHED = "select count(*) from pg_buffercache where relforknumber = 0"
             + " and relfilenode in (pg_relation_filenode('orders'), pg_relation_filenode('orders_pkey'))";

@@ -359,7 +359,7 @@ class MigrationTest extends OnMachines {
     }
 
     private void backToPlainReplication() throws IOException {
-        var page = Recipe.blocksIn("operations.md", "Stop using pg_replica").stream()
+        var page = Recipe.blocksIn("runbooks.md", "Return to plain streaming replication").stream()
                 .map(block -> String.join("\n", block)).toList();
         var db1 = machines.getFirst();
         var user = ask(db1, "show pg_replica.replication_user");
