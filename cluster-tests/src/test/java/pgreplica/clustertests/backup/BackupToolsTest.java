@@ -14,6 +14,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.regex.Pattern;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -33,6 +34,8 @@ import pgreplica.harness.run.Exec;
 @Tag("cluster")
 class BackupToolsTest {
     private static final String PAGE = "backup.md";
+    private static final String CHECKLIST = "production-checklist.md";
+    private static final String SETUP = "5. Take backups";
     private static final String PROGRAM = "pgbackrest ";
     private static final String CRON = "0 2 * * * ";
 
@@ -45,7 +48,6 @@ class BackupToolsTest {
         // With this much WAL, PostgreSQL alone would spread the checkpoint that a backup after a promotion needs.
         try (var cluster = Cluster.of(3).defaultSegments().set("wal_keep_size", "0").set("min_wal_size", "32MB")
                 .create()) {
-            var blocks = Recipe.blocksIn(PAGE, "pgBackRest");
             var first = startWithPgBackRest(cluster);
             cluster.prepareLedger();
             var writer = cluster.startWriter().awaitRows(50);
@@ -63,7 +65,7 @@ class BackupToolsTest {
             var cloned = cluster.others(second).getFirst();
             var command = settings(cloned, Recipe.blocksIn("runbooks.md", "Clone from a backup").getFirst());
             assertThat(command).containsKey("pg_replica.clone_command");
-            command.putAll(settings(cloned, blocks.get(1)));
+            command.putAll(settings(cloned, archiving()));
             cloned.reconfigure(command);
             cloned.sql("select pg_reload_conf()");
             long mark = cloned.logMark();
@@ -93,15 +95,25 @@ class BackupToolsTest {
 
     /** Starts the nodes with the page's settings, makes the stanza, and returns the primary. */
     static Node startWithPgBackRest(Cluster cluster) throws IOException {
-        var blocks = Recipe.blocksIn(PAGE, "pgBackRest");
         for (var node : cluster.nodes()) {
-            configure(cluster, node, blocks.getFirst());
-            node.reconfigure(settings(node, blocks.get(1)));
+            configure(cluster, node, Recipe.blocksIn(CHECKLIST, SETUP).getFirst());
+            node.reconfigure(settings(node, archiving()));
         }
         cluster.startAll();
         var primary = cluster.awaitWhole().awaitPrimary();
-        Recipe.in(PAGE, "pgBackRest").get(2).with(PROGRAM, program(primary)).followOn(cluster, primary);
+        var createStanza = new Recipe(Recipe.in(CHECKLIST, SETUP).get(2).steps().subList(0, 1));
+        createStanza.with(PROGRAM, program(primary)).followOn(cluster, primary);
+        Recipe.in(PAGE, "pgBackRest").getFirst().with(PROGRAM, program(primary)).followOn(cluster, primary);
         return primary;
+    }
+
+    /** The checklist's settings for the archive, as lines of a file. ProductionTest makes the printed calls. */
+    private static List<String> archiving() throws IOException {
+        var calls = Recipe.blocksIn(CHECKLIST, SETUP).get(1).getFirst();
+        var lines = Pattern.compile("set\\('(archive_\\w+)', ('[^']+')\\)").matcher(calls).results()
+                .map(call -> call.group(1) + " = " + call.group(2)).toList();
+        assertThat(lines).hasSize(2);
+        return lines;
     }
 
     private static Path file(Node node) {
@@ -141,7 +153,7 @@ class BackupToolsTest {
     }
 
     private static Recipe cron(Node node) throws IOException {
-        return Recipe.in(PAGE, "pgBackRest").get(3).with(CRON, "").with(PROGRAM, program(node));
+        return Recipe.in(CHECKLIST, SETUP).get(3).with(CRON, "").with(PROGRAM, program(node));
     }
 
     private static void tryBackup(Cluster cluster, Node node) {
