@@ -120,7 +120,7 @@ class RejoinTest {
         }
         assertThat(kept).hasSize(KEPT_SETS).containsAll(older.subList(1, KEPT_SETS)).doesNotContain(older.getFirst());
         var set = kept.stream().filter(path -> !older.contains(path)).findFirst().orElseThrow();
-        var dump = Recipe.in("backup.md", "Recover commits that a failover lost").getFirst()
+        var dump = Recipe.in("backup.md", "List the commits that a failover lost").getFirst()
                 .with("--path .", "--path " + set).with("0/3000148", fork).outputOn(cluster, node);
         assertThat(dump.lines().filter(line -> line.contains("COMMIT")).count()).as("commits in\n" + dump)
                 .isGreaterThanOrEqualTo(20);
