@@ -39,6 +39,7 @@ import pgreplica.harness.run.Ports;
 public final class PrintedClients implements AutoCloseable {
     static final String JAVA_README = "../clients/java/README.md";
     static final String PYTHON_README = "../clients/python/README.md";
+
     /** Which of our libraries a client uses. */
     enum Library {
         NONE, JAVA, NODE
@@ -108,7 +109,8 @@ public final class PrintedClients implements AutoCloseable {
         pgbouncer("PgBouncer behind HAProxy", blocks("proxies.md", "PgBouncer").stream()
                 .map(block -> block.replace("5000", ports.getFirst().toString())).toList(), ports.get(1));
         asyncpg(withAddresses(blocks(PYTHON_README, "asyncpg without the library").getFirst()));
-        hikari("JDBC through HAProxy", blocks(JAVA_README, "JDBC without the library").getFirst() + "&sslmode=disable", "");
+        hikari("JDBC through HAProxy", blocks(JAVA_README, "JDBC without the library").getFirst() + "&sslmode=disable",
+                "");
         if (NODE != null) postgresJs();
         return List.copyOf(names);
     }
@@ -193,7 +195,7 @@ public final class PrintedClients implements AutoCloseable {
                 %s
                 for (;; await setTimeout(50)) {
                     await sql`INSERT INTO orders VALUES ('postgres.js')`.catch((error) => console.log(`${error}`));
-                }""".formatted(withAddresses(blocks("Node.js").getLast())));
+                }""".formatted(withAddresses(blocks("../clients/node/README.md", "Postgres.js").getFirst())));
     }
 
     void python(String name, String url) throws IOException {

@@ -29,7 +29,6 @@ import pgreplica.harness.Writer;
 @Tag("quorum")
 @Tag("long")
 class WitnessRecipesTest {
-    private static final String PAGE = "operations.md";
 
     private final Cluster cluster = Cluster.of(3).layout(Layout.WITNESS).syncMode("quorum").configInside().create();
     private Node primary;
@@ -64,7 +63,7 @@ class WitnessRecipesTest {
     @Test
     @Guards({P3, P11})
     void aSettingIsLoweredByARollingRestart() throws IOException {
-        call("Lower max_connections", 0);
+        call("runbooks.md", "Lower max_connections", 0);
         cluster.awaitPrimaryOtherThan(primary);
         assertNothingIsLost();
         assertThat(cluster.nodes()).allMatch(node -> node.sql("show max_connections").single().equals("50"));
@@ -77,12 +76,12 @@ class WitnessRecipesTest {
         awaitSynchronousWrites();
 
         var last = primary;
-        call("Maintenance mode", 0);
+        call("operations.md", "Maintenance mode", 0);
         cluster.voters().forEach(Node::stop);
         cluster.voters().reversed().forEach(Node::start);
         awaitSynchronousWrites();
         assertThat(primary).isEqualTo(last);
-        call("Maintenance mode", 1);
+        call("operations.md", "Maintenance mode", 1);
 
         cluster.otherVoters(primary).forEach(Node::stop);
         primary.stop();
@@ -105,8 +104,8 @@ class WitnessRecipesTest {
         assertNothingIsLost();
     }
 
-    private void call(String heading, int block) throws IOException {
-        for (var sql : Recipe.blocksIn(PAGE, heading).get(block)) primary.sql("postgres", sql, LIMIT);
+    private void call(String page, String heading, int block) throws IOException {
+        for (var sql : Recipe.blocksIn(page, heading).get(block)) primary.sql("postgres", sql, LIMIT);
     }
 
     private void awaitSynchronousWrites() {

@@ -113,7 +113,7 @@ class BigDatabaseTest {
                         .hasMessageContaining("it is the primary");
 
                 long mark = node.logMark();
-                primary.sql(Recipe.blocksIn("operations.md", "Clone in place").getFirst().getFirst().replace("db3",
+                primary.sql(Recipe.blocksIn("runbooks.md", "Clone in place").getFirst().getFirst().replace("db3",
                         node.name()));
                 node.awaitLog("removes the old data before it takes the copy", mark, LIMIT).kill();
                 node.start();

@@ -40,7 +40,7 @@ class LoweringTest {
                 .set("max_worker_processes", "30").start()) {
             cluster.awaitWhole().prepareLedger();
             var primary = cluster.awaitPrimary();
-            var calls = Recipe.blocksIn("operations.md", "Lower max_connections").getFirst();
+            var calls = Recipe.blocksIn("runbooks.md", "Lower max_connections").getFirst();
             primary.sql("begin; create table ordered (); prepare transaction 'order'");
             SharedSettingsTest.set(primary, "max_prepared_transactions", "0");
             assertThatThrownBy(() -> primary.sql(calls.getLast())).hasMessageContaining("transactions are prepared");
@@ -154,7 +154,7 @@ class LoweringTest {
             next.sql("commit prepared 'first'");
             next.sql("commit prepared 'second'");
 
-            String tryAgain = Recipe.blocksIn("operations.md", "Lower max_connections").getLast().getFirst();
+            String tryAgain = Recipe.blocksIn("runbooks.md", "Lower max_connections").getLast().getFirst();
             next.sql("postgres", tryAgain, LIMIT);
             cluster.awaitPrimaryOtherThan(next);
             cluster.awaitWhole();
@@ -194,7 +194,7 @@ class LoweringTest {
             primary.sql("begin; select count(pg_advisory_xact_lock(i)) from generate_series(1, 12000) i;"
                     + " create table kept (); prepare transaction 'many locks'");
             SharedSettingsTest.set(primary, "max_locks_per_transaction", "10");
-            String tryAgain = Recipe.blocksIn("operations.md", "Lower max_connections").getLast().getFirst();
+            String tryAgain = Recipe.blocksIn("runbooks.md", "Lower max_connections").getLast().getFirst();
             for (int attempt = 1; attempt <= 3; attempt++) {
                 var former = primary;
                 long mark = former.logMark();

@@ -323,7 +323,8 @@ class LayoutsTest {
             Habits.everyNodeFailsOverAndComesBack(cluster);
 
             var last = cluster.awaitPrimary();
-            var recipes = Recipe.in("runbooks.md", "Return to plain streaming replication").stream().map(Recipe::withoutDebian)
+            var recipes = Recipe.in("runbooks.md", "Return to plain streaming replication").stream()
+                    .map(Recipe::withoutDebian)
                     .toList();
             for (var other : cluster.others(last)) recipes.getFirst().followOn(cluster, other);
             for (var other : cluster.others(last)) recipes.get(1).followOn(cluster, other);

@@ -84,7 +84,7 @@ class RollingRestartTest {
         }
     }
 
-    /** Follows docs/operations.md: only a server that starts as a primary notes the lower value in the WAL. */
+    /** Follows docs/runbooks.md: only a server that starts as a primary notes the lower value in the WAL. */
     @Test
     @Guards(P11)
     @Tag("long")
