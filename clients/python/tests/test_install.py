@@ -31,3 +31,11 @@ def test_the_package_installs(tmp_path, block):
         path.relative_to(SOURCE) for path in (SOURCE / "pg_replica").rglob("*.py*") if path.suffix == ".py"
     }
     assert Path("pg_replica/py.typed") in shipped
+
+
+def test_the_manual_prints_only_lines_of_the_readme():
+    page = (SOURCE / "../../docs/clients.md").read_text()
+    sections = page[page.index("\n## Python\n") : page.index("\n## Go\n")]
+    lines = re.findall(r"^    .*", sections, re.MULTILINE)
+    assert len(lines) > 1
+    assert set(lines) <= set((SOURCE / "README.md").read_text().splitlines())
