@@ -32,6 +32,10 @@ final class WatchedSocket extends NodeSocket {
         return node;
     }
 
+    boolean wasAnswered() {
+        return answered;
+    }
+
     /** Whether it is in use, and began to wait for the server before that time. */
     boolean waitsSince(long time) {
         return unansweredSince < time && Clock.now() < idleFrom;

@@ -105,16 +105,23 @@ final class Watcher {
             var probe = ask(other, settings);
             var claim = probe.answer();
             if (claim == null || !claim.writable || !anyWaitsSince(waiting, claim.askedAt)) continue;
-            // The other address may lead to the same server, which then lists our sockets unless there is NAT between.
-            if (open.stream().anyMatch(
-                    socket -> socket.node().equals(node) && claim.clients.contains(socket.getLocalSocketAddress())))
-                continue;
             boolean promotedMeanwhile = anyWaitsSince(waiting, probe.inRecoveryAt());
+            if (!promotedMeanwhile && isSameServer(claim, node, open)) continue;
             if (promotedMeanwhile || other.equals(Successors.of(node)) || isUndisputed(claim, ask(node, settings))) {
                 abort(node, other, claim.askedAt);
                 return;
             }
         }
+    }
+
+    /**
+     * Another address may lead to the same server, which then lists our sockets unless there is NAT between. Another
+     * server can list a few, too: Linux gives one local port to several connections if they lead to different places.
+     */
+    private static boolean isSameServer(Answer claim, String node, List<WatchedSocket> open) {
+        var ours = open.stream().filter(socket -> socket.node().equals(node) && socket.wasAnswered())
+                .map(WatchedSocket::getLocalSocketAddress).collect(Collectors.toList());
+        return 2 * ours.stream().filter(claim.clients::contains).count() > ours.size();
     }
 
     private Probe ask(String node, Settings settings) {

@@ -34,6 +34,8 @@ import jdk.net.ExtendedSocketOptions;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.postgresql.Driver;
 import org.postgresql.PGConnection;
 
@@ -217,6 +219,29 @@ class FollowPrimaryTest {
             assertThat(logins(cluster) - before).isEqualTo(2);
             Await.condition("the probes log out", LIMIT, () -> threads().size() == 1, () -> threads().toString());
             for (var connection : pool) connection.close();
+        }
+    }
+
+    /** A writer that waits during the failover sees the promotion. After an idle time it needs a second connection. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    @Guards(P11)
+    @Tag("turn")
+    void aReaderWithTheLocalPortOfAWriterDoesNotHideTheFailover(boolean idle) throws Exception {
+        try (var cluster = steadyCluster(3)) {
+            var former = cluster.awaitPrimary();
+            var writer = connect(cluster, primaryFirst(cluster), Jdbc.PLAIN + SharedPort.parameters("0"));
+            if (idle) connect(cluster, primaryFirst(cluster), FOLLOWING);
+            var port = query(writer, "select inet_client_port()");
+            for (var standby : cluster.others(former)) {
+                var reader = connect(cluster, Jdbc.list(List.of(standby, former)),
+                        "targetServerType=secondary" + SharedPort.parameters(port));
+                assertThat(query(reader, "select inet_client_port()")).isEqualTo(port);
+            }
+
+            former.freeze();
+            if (idle) cluster.awaitPrimaryOtherThan(former);
+            assertLosesItsConnection(begin(() -> query(writer, "select 1")));
         }
     }
 
