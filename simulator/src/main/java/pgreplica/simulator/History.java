@@ -54,6 +54,9 @@ final class History {
     int standbysNeeded;
     /** For how long primaries have had fewer standbys than that since. */
     long degradedForMillis;
+    /** Whether a successor has served with fewer since. It need not wait for a predecessor that has failed. */
+    boolean successorServedWithFewer;
+    private Optional<Host> primaryWhenComplete = Optional.empty();
     boolean reconfigures = true;
     boolean paused;
     long lossAllowedMillis = NEVER;
@@ -227,12 +230,16 @@ final class History {
         }
         int needed = sync.mode() == SyncWish.Mode.OFF ? 0
                 : Math.min(Math.max(sync.standbys(), (world.present() - 1) / 2), standbys);
+        if (!primaryWhenComplete.equals(Optional.of(host)) && host.postgres.sync.readers.standbys() < needed)
+            successorServedWithFewer = true;
         if (!complete || goodStreams() < standbys || !host.postgres.sync.readers.waitFor(needed, standbys)) {
             incompleteMillis = world.nowMillis;
         } else if (!world.isRecent(incompleteMillis, COMPLETE_FOR_MILLIS)) {
             completeMillis = world.nowMillis;
             standbysNeeded = needed;
             degradedForMillis = 0;
+            successorServedWithFewer = false;
+            primaryWhenComplete = Optional.of(host);
             reconfigures = false;
             for (var each : world.hosts) each.history.rebuilt = false;
         }

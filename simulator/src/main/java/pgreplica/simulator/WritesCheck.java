@@ -90,8 +90,10 @@ final class WritesCheck {
     private Optional<Excuse> inSynchronousMode(Host primary, List<Host> healthy) {
         boolean quorum = world.sync.mode() == SyncWish.Mode.QUORUM;
         long copies = world.hosts.stream().filter(host -> host.present && !host.witness).count();
+        boolean degraded = history.degradedForMillis >= 3L * primary.knownTimeoutMillis
+                || history.successorServedWithFewer;
         boolean complete = healthy.size() + history.standbysNeeded >= copies
-                && (quorum || history.degradedForMillis < 3L * primary.knownTimeoutMillis || isPromoted(healthy));
+                && (quorum || !degraded || isPromoted(healthy));
         boolean known = complete || healthy.contains(primary) && world.failovers.lastPromoted() == primary;
         long streams = healthy.stream().filter(host -> !host.postgres.receiver.isHindered()
                 && healthy.stream().allMatch(other -> world.network.dataFlows(host, other))).count();
