@@ -10,7 +10,8 @@ import java.util.HashSet;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
-import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SentStatement;
@@ -23,9 +24,11 @@ import pgreplica.harness.run.Ports;
 @Tag("cluster")
 @Tag("turn")
 class ReadPoolTest {
-    @Test
+    /** Only after a clean shutdown does the new primary wait for a standby. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
     @Guards(P11)
-    void theLastDataNodeServesReadersThroughItsPromotion() throws Exception {
+    void theLastDataNodeServesReadersThroughItsPromotion(boolean crash) throws Exception {
         try (var cluster = Cluster.of(3).syncMode("quorum_available").create()) {
             var address = "127.0.0.1:" + Ports.reserve(1, cluster.blueprint().home()).getFirst();
             var standby = cluster.node("n2");
@@ -36,14 +39,15 @@ class ReadPoolTest {
             Await.condition("the standby is synchronous", LIMIT, () -> says(address, "/sync?lag=0"),
                     cluster::describe);
 
-            cluster.awaitPrimary().kill();
+            if (crash) cluster.awaitPrimary().kill();
+            else cluster.awaitPrimary().stop();
             var answers = new HashSet<Boolean>();
             Await.condition("the standby is promoted", Cluster.PRIMARY_LIMIT, () -> {
                 answers.add(says(address, "/read-only"));
                 return standby.sql("select pg_is_in_recovery()").single().equals("f");
             }, cluster::describe);
             assertThat(SentStatement.send(standby, "table ledger").await()).isEqualTo(Outcome.ACKNOWLEDGED);
-            assertThat(says(address, "/primary")).as("it still waits for a standby").isFalse();
+            if (!crash) assertThat(says(address, "/primary")).as("it still waits for a standby").isFalse();
             Await.condition("it accepts writes", Cluster.PRIMARY_LIMIT, () -> {
                 answers.add(says(address, "/read-only"));
                 return says(address, "/primary");
