@@ -221,7 +221,10 @@ find_primary(PgrQuery *query, const Scout *scouts, bool has_own_primary, bool *s
 					 server.name);
 		}
 		else
+		{
+			strlcat(others, others[0] != '\0' ? "; " : "", sizeof(others));
 			strlcat(others, query->problem, sizeof(others));
+		}
 	}
 	query->outcome = doubt[0] != '\0' ? PGR_OUTCOME_UNKNOWN : of_all;
 	return pgr_fail(query->problem, sizeof(query->problem), "%s", doubt[0] != '\0' ? doubt : others);

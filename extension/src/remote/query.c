@@ -116,6 +116,7 @@ typedef struct Hearing
 {
 	PgrHeard heard;
 	char address[PGR_HOST_SIZE + 96];
+	char cut_off[PGR_HOST_SIZE + 32]; /* the last server that was given up */
 } Hearing;
 
 /* Forgets what was heard if libpq has gone on to another address. */
@@ -172,6 +173,8 @@ finish_connecting(PgrQuery *query, Hearing *hearing)
 				return false;
 			if (state == PGR_POLLING_READING)
 				pgr_conninfo_limit_was_short();
+			snprintf(hearing->cut_off, sizeof(hearing->cut_off), "\"%s\", port %s", pgr_libpq.host(query->connection),
+					 pgr_libpq.port(query->connection));
 			(void) shutdown(socket, SHUT_RDWR);
 			until = pgr_now_ms() + pgr_conninfo_limit_ms();
 		}
@@ -213,6 +216,10 @@ connect_in_english(PgrQuery *query, const char *conninfo)
 	}
 	(void) refused(query, pgr_libpq.error(query->connection),
 				   is_read_only(query) ? PGR_HEARD_READ_ONLY : hearing.heard);
+	/* libpq takes our own shutdown() for an act of the server. */
+	if (query->outcome == PGR_OUTCOME_NO_ANSWER && hearing.cut_off[0] != '\0')
+		snprintf(query->problem, sizeof(query->problem), "cannot be reached: the server at %s, does not answer",
+				 hearing.cut_off);
 	pgr_query_close(query);
 	return false;
 }

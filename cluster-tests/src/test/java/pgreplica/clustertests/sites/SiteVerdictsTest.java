@@ -10,6 +10,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -49,6 +50,24 @@ class SiteVerdictsTest {
             }, follower::describe);
             Sites.insert(second, 1);
             assertThat(follower.log()).contains("WAL when it was last seen");
+            first.killAll();
+        }
+    }
+
+    /** libpq would say that the server has closed the connection, as if it were alive. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aSilentSiteIsCalledSilent() throws IOException {
+        try (var first = Cluster.of(1).start(); var second = Sites.found(1)) {
+            var follower = follow(second, first);
+            var port = first.nodes().getFirst().spec().port();
+            first.nodes().forEach(Node::freeze);
+            var reason = Await.value("the node has given up a login", LIMIT,
+                    () -> Optional.ofNullable(follower.sql("select reason from pg_replica.members()").single())
+                            .filter(text -> text.contains("cannot be reached")),
+                    follower::describe);
+            assertThat(reason).contains("port " + port + ", does not answer").doesNotContain("closed", "reset");
             first.killAll();
         }
     }
