@@ -116,12 +116,19 @@ class ProductionTest extends OnMachines {
         awaitOutput(client, "curl -fsS http://localhost:9090/-/ready");
         for (var node : nodes()) {
             asRoot(node, "ls /shared/production-hosts/*.deb | grep -v /prometheus | xargs dpkg --install");
+            asRoot(node, "install -d -o postgres -g postgres /shared/" + node.name() + ".volume");
+            mountVolume(node);
             asRoot(node, "install -d -o postgres /shared/backup && ln -s /shared/backup /backup");
             // The HTTP port is not encrypted, and shows the zones.
             asRoot(node, "systemd-run -p DefaultDependencies=no tcpdump -Z root -U -i eth0 -w /shared/" + node.name()
                     + ".pcap not port 8008");
             awaitOutput(node, "test -e /shared/" + node.name() + ".pcap");
         }
+    }
+
+    /** A reboot copies the machine's other files, and pg_replica would not trust a copy of its data. */
+    private void mountVolume(Machine node) {
+        asRoot(node, "mount --bind /shared/" + node.name() + ".volume /var/lib/postgresql");
     }
 
     private void install() throws IOException {
@@ -261,9 +268,11 @@ class ProductionTest extends OnMachines {
         assertThat(Integer.parseInt(result.group(2))).as(output).isBetween(commits, commits + 2);
 
         network.heal(4);
-        // These machines start no service at boot.
+        // These machines mount nothing and start no service at boot.
+        mountVolume(machines.getFirst());
         asRoot(machines.getFirst(), "systemctl is-enabled nftables postgresql && systemctl start nftables postgresql");
         awaitWhole();
+        assertThat(logs()).doesNotContain("found a copy");
     }
 
     private void awaitCommits(String shell) {
