@@ -240,8 +240,8 @@ class RoutineWorkTest {
             ExternalStandby.awaitStream(node.awaitAccepting(LIMIT));
         }
         for (var node : bothSites()) {
-            // Each other node has a row for Raft. Only the first site's nodes also have one for PostgreSQL's port.
-            int rows = site.contains(node) ? 2 * (site.size() - 1) : second.size() - 1;
+            // Each other node of its site has a row for Raft, and one for PostgreSQL's port.
+            int rows = 2 * ((site.contains(node) ? site : second).size() - 1);
             assertThat(node.sql("show pg_replica.conninfo_options").single()).contains("channel_binding=require");
             Await.condition("all connections of " + node + " are encrypted", LIMIT,
                     () -> steps.get(4).outputOn(servers, node).lines()
