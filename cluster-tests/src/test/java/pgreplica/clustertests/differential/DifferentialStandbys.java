@@ -42,7 +42,10 @@ class DifferentialStandbys {
             var primary = side.primary();
             var paused = side.standby();
             side.cluster().others(primary).getFirst().stop();
-            stallDuringQuery(side, primary, paused);
+            side.note("a conflicting query on a standby whose disk hangs",
+                    stallDuringQuery(side, primary, paused, () -> paused.freezeTitled("walreceiver")));
+            side.note("a conflicting query on a standby that commits wait for",
+                    stallDuringQuery(side, primary, paused, () -> Quorums.endReceiving(paused)));
             var state = "select pg_get_wal_replay_pause_state()";
             paused.sql("select pg_wal_replay_pause()");
             Await.condition("it pauses", LIMIT, () -> paused.sql(state).single().equals("paused"), paused::describe);
@@ -67,8 +70,8 @@ class DifferentialStandbys {
         }).isAsThePageSays();
     }
 
-    /** The only standby confirms nothing, as with a volume that hangs, and its replay waits for a query. */
-    private static void stallDuringQuery(Side side, Node primary, Node standby) throws Exception {
+    /** After the fault the only standby confirms nothing, and its replay waits for a query. Returns how that ends. */
+    private static String stallDuringQuery(Side side, Node primary, Node standby, Runnable fault) throws Exception {
         primary.sql("create table report as select 1");
         side.awaitReplay(standby);
         var query = new FutureTask<>(() -> {
@@ -81,16 +84,16 @@ class DifferentialStandbys {
         Await.condition("the query runs", LIMIT, () -> !standby.sql("select" + running).values().isEmpty(),
                 standby::describe);
         primary.sql("drop table report");
-        standby.freezeTitled("walreceiver");
-        var commit = new FutureTask<>(() -> primary.sql("postgres", "create table unconfirmed ()", LIMIT));
+        fault.run();
+        var commit = new FutureTask<>(() -> primary.sql("postgres", "create table t (); drop table t", LIMIT));
         Thread.startVirtualThread(commit);
         boolean ends = Await.comesTrue(COMMITS_WAIT, query::isDone);
-        side.note("a conflicting query on a standby that commits wait for",
-                ends && query.exceptionNow() instanceof SqlFailure failure ? failure.sqlState() : "goes on");
+        var outcome = ends && query.exceptionNow() instanceof SqlFailure failure ? failure.sqlState() : "goes on";
         standby.thaw();
         standby.sql("select pg_cancel_backend(pid)" + running);
         commit.get();
         side.awaitReplay(standby);
+        return outcome;
     }
 
     private static void connectAgain(Side side, Node standby) {
