@@ -69,9 +69,12 @@ former_clients() {
         say "the applications of $FORMER_RELEASE with the libraries in $libraries/clients"
         cp -r "$libraries/clients/java/src" "$work/clients/java"
         cp "$libraries"/clients/node/*.js "$work/clients/node"
+        # Only this release can replay the traces of its servers.
         env -u PGREPLICA_REPORTS PGREPLICA_BUILD="$BUILD" "$work/dev" cluster-tests -Dpgreplica.cheap=true \
-            -Dtest=CommitsInDoubtTest "-Dpgreplica.node=$work/clients/node" "-Dpgreplica.drivers=$SERVERS/drivers/run"
+            -Dtest=CommitsInDoubtTest "-Dpgreplica.traces=$work/traces" "-Dpgreplica.node=$work/clients/node" \
+            "-Dpgreplica.drivers=$SERVERS/drivers/run"
     done
+    replay_kept_traces "$work/traces"
 }
 
 clients() {
