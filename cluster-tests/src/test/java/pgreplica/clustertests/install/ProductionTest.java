@@ -272,7 +272,8 @@ class ProductionTest extends OnMachines {
         mountVolume(machines.getFirst());
         asRoot(machines.getFirst(), "systemctl is-enabled nftables postgresql && systemctl start nftables postgresql");
         awaitWhole();
-        assertThat(logs()).doesNotContain("found a copy");
+        assertThat(asRoot(machines.getFirst(), "cat /var/log/postgresql/*.log")).contains("was interrupted")
+                .doesNotContain("found a copy");
     }
 
     private void awaitCommits(String shell) {
