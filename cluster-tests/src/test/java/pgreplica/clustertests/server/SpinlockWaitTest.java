@@ -11,6 +11,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
+import java.util.Optional;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -33,9 +34,7 @@ class SpinlockWaitTest {
         assumeTrue(Account.isRoot(), "writing to the memory of a server needs root");
         try (var cluster = Cluster.of(1).start()) {
             var node = cluster.awaitPrimary();
-            Await.condition("the resolver and the disk probe run", LIMIT, () -> children(node).size() == 2,
-                    node::describe);
-            var former = children(node);
+            var former = awaitChildren(node, List.of());
             long postmaster = node.postmaster().orElseThrow();
             try (var memory = new RandomAccessFile("/proc/" + postmaster + "/mem", "rw")) {
                 // The spinlock is the first byte of what this variable points to.
@@ -46,12 +45,10 @@ class SpinlockWaitTest {
                 try {
                     // A new resolver asks for that lock at once.
                     ProcessTable.signal("KILL", former);
-                    Await.condition("the assistant has new children", LIMIT,
-                            () -> !children(node).isEmpty() && Collections.disjoint(children(node), former),
-                            node::describe);
+                    var next = awaitChildren(node, former);
                     Await.staysTrue("no process crashes", Duration.ofSeconds(1),
                             () -> cluster.blueprint().crashes().reports().isEmpty(), node::describe);
-                    assertThat(children(node)).hasSize(2);
+                    assertThat(children(node)).containsAll(next);
                 } finally {
                     memory.seek(lock);
                     memory.write(0);
@@ -60,9 +57,16 @@ class SpinlockWaitTest {
         }
     }
 
+    private static List<Long> awaitChildren(Node node, List<Long> former) {
+        return Await.value("a new resolver and a new disk probe run", LIMIT, () -> Optional.of(children(node))
+                .filter(pids -> pids.size() == 2 && Collections.disjoint(pids, former)), node::describe);
+    }
+
+    /** Without the programs that the assistant runs now and then, as for a trial of the next start. */
     private static List<Long> children(Node node) {
         var family = node.processesTitled("pg_replica assistant");
-        return node.processes().stream().filter(entry -> family.contains(entry.parent()))
+        return node.processes().stream()
+                .filter(entry -> family.contains(entry.parent()) && family.contains(entry.pid()))
                 .map(ProcessTable.Entry::pid).toList();
     }
 
