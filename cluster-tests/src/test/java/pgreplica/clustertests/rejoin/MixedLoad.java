@@ -189,7 +189,16 @@ final class MixedLoad implements AutoCloseable {
         }
     }
 
-    /** Ends the clients. Their sessions end with them, if the server lives. */
+    /** Ends the clients, and waits until their sessions are gone. */
+    void endAndAwaitSessions() {
+        end();
+        var sessions = "select count(*) from pg_stat_activity"
+                + " where datname = 'app' and backend_type = 'client backend'";
+        Await.condition("the sessions of the clients have ended", LIMIT, () -> node.sql(sessions).single().equals("0"),
+                node::describe);
+    }
+
+    /** Ends the clients. A statement that waits for a lock can still commit afterwards. */
     void end() {
         process.destroyForcibly();
         try {

@@ -92,6 +92,7 @@ class RetractRoundsTest {
             if (hindrance.isEmpty()) {
                 pair.former.awaitStreaming(LIMIT);
                 load.awaitWritten(200 + random.nextInt(1000));
+                load.endAndAwaitSessions();
             }
         }
         boolean cut = pair.former.log().lastIndexOf("takes back this node's WAL") > pair.former.log()
