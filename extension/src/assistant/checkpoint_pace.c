@@ -51,10 +51,13 @@ static int64 asked_ms;
 static int batch = LEAST_BATCH;
 static int quick_syncs = 0; /* in a row */
 
+/* Looks for the request: after the end of a checkpoint, the last answer can stay unread until the next one. */
 bool
 pgr_pace_awaits_sync(void)
 {
-	return awaits_sync;
+	char byte;
+
+	return awaits_sync && recv(ends[1], &byte, 1, MSG_PEEK) == 1;
 }
 
 /* The child.  It ends when it is not needed, and no sooner than the assistant may fork it again. */

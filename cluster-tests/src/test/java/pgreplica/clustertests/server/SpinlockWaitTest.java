@@ -1,6 +1,5 @@
 package pgreplica.clustertests.server;
 
-import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.harness.Await.LIMIT;
 
@@ -45,10 +44,13 @@ class SpinlockWaitTest {
                 try {
                     // A new resolver asks for that lock at once.
                     ProcessTable.signal("KILL", former);
-                    var next = awaitChildren(node, former);
-                    Await.staysTrue("no process crashes", Duration.ofSeconds(1),
-                            () -> cluster.blueprint().crashes().reports().isEmpty(), node::describe);
-                    assertThat(children(node)).containsAll(next);
+                    // The child that syncs for the first checkpoint can be taken for one of them, but ends by itself.
+                    Await.condition("a new resolver and a new disk probe survive", LIMIT, () -> {
+                        var next = awaitChildren(node, former);
+                        Await.staysTrue("no process crashes", Duration.ofSeconds(2),
+                                () -> cluster.blueprint().crashes().reports().isEmpty(), node::describe);
+                        return children(node).containsAll(next);
+                    }, node::describe);
                 } finally {
                     memory.seek(lock);
                     memory.write(0);
