@@ -79,16 +79,18 @@ class Commit:
         """Surrounds one question, and takes its failure."""
         try:
             yield
-        except Exception as failure:
+        except BaseException as failure:
+            # psycopg lets an interrupted question end. If the question fails, it raises that error instead.
+            for raised in (failure, failure.__context__):
+                if raised is not None and not isinstance(raised, Exception):
+                    self._reason = "the application has interrupted the commit"
+                    self._report_unknown()
+                    raise raised from None
             sqlstate = getattr(failure, "sqlstate", None) or getattr(failure, "pgcode", None) or ""
             self._reason = str(failure).strip()
             if sqlstate in ("3F000", "42883"):
                 self._reason = "this database needs CREATE EXTENSION pg_replica or ALTER EXTENSION pg_replica UPDATE"
             self._is_hopeless = sqlstate.startswith(("22", "42", "3F"))
-        except BaseException:
-            self._reason = "the application has interrupted the commit"
-            self._report_unknown()
-            raise
 
     def conclude(self, error: Exception, not_committed: type[Exception], unknown: type[Exception]) -> None:
         if self.committed is None:

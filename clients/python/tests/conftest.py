@@ -13,16 +13,23 @@ import pg_replica.psycopg
 import pg_replica.psycopg2
 from pg_replica import _cluster, _login
 
+STDERR = pytest.StashKey()
+
+
+def pytest_configure(config):
+    # During a test pytest captures descriptor 2, and what it has captured is lost at an exit.
+    config.stash[STDERR] = os.dup(2)
+
 
 @pytest.fixture(autouse=True)
-def quick_and_clean(monkeypatch):
+def quick_and_clean(monkeypatch, pytestconfig):
     for name in [name for name in os.environ if name.startswith("PG")]:
         monkeypatch.delenv(name)
     monkeypatch.setattr(_cluster, "CALM_SECONDS", 0.02)
     monkeypatch.setattr(_login, "_clusters", {})
     _login.warn_once.cache_clear()
     # What goes wrong here mostly waits for ever.
-    faulthandler.dump_traceback_later(60, exit=True, file=2)
+    faulthandler.dump_traceback_later(60, exit=True, file=pytestconfig.stash[STDERR])
     yield
     # A watcher of this test must not log in the next one.
     for each in _login._clusters.values():

@@ -51,7 +51,7 @@ class Cluster:
         self.primary = self.nodes[0]
         self.tokens = True
         self.committed, self.statements = [], []
-        # An SQLSTATE with which was_committed() fails, or "silence".
+        # An SQLSTATE with which was_committed() fails, "silence", or "late": 55000 after a cancel request.
         self.refusal = None
         # "before" or "after": the next COMMIT loses its connection in a failover, before or after its effect.
         self.lose_commit = None
@@ -231,6 +231,9 @@ class _Session:
         refusal = self.cluster.refusal if "was_committed" in sql else "42000" if verb == "FAIL" else None
         if refusal == "silence" or verb == "WAIT":
             _ignore(self.peer)
+        if refusal == "late":
+            wait_until(lambda: self.node.cancels)
+            refusal = "55000"
         if verb == "REBOOT":  # Acknowledges the statement, and then closes the socket without a packet.
             self.peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
             self.peer.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 1)

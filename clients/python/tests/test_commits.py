@@ -159,20 +159,6 @@ def test_without_an_answer_the_token_is_raised_and_logged(cluster, libpq, warnin
     assert str(unknown.value) in warnings() and "secret" not in str(warnings())
 
 
-def test_a_canceled_commit_logs_its_token(cluster, warnings):
-    async def pay():
-        connection = await pg_replica.psycopg.AsyncConnection.connect(cluster.url())
-        await connection.execute("INSERT")
-        commit = asyncio.ensure_future(connection.commit())
-        await asyncio.to_thread(wait_until, lambda: questions(cluster))
-        commit.cancel()
-        await commit
-
-    cluster.lose_commit, cluster.refusal = "after", "55000"
-    pytest.raises(asyncio.CancelledError, asyncio.run, pay())
-    assert any(f"commit token {cluster.committed[0]} " in warning for warning in warnings())
-
-
 @pytest.mark.parametrize(
     ("when", "refusal", "tidying"), [("after", None, "normal"), ("before", None, "normal"), ("after", "42501", "08007")]
 )

@@ -174,3 +174,38 @@ def test_an_interrupted_statement_sends_no_cancel_request_to_a_frozen_primary(cl
         wait_until(lambda: cluster.nodes[0].cancels)
     cluster.promote(1)
     assert (result(process), cluster.nodes[0].cancels) == ("ended", 0 if is_frozen else 1)
+
+
+# With "late", psycopg raises the server's refusal in place of the interruption.
+@pytest.mark.parametrize(
+    ("call", "refusal"),
+    [("blocking()", "late"), ("asyncio.run(in_a_task())", "late"), ("asyncio.run(in_a_task())", "55000")],
+)
+def test_an_interrupted_commit_ends_and_logs_its_token(cluster, call, refusal):
+    if refusal == "late" and not hasattr(psycopg.Connection, "cancel_safe"):
+        pytest.skip("before psycopg 3.2")
+    program = f"""
+        import asyncio, logging, signal
+        from pg_replica.psycopg import AsyncConnection, connect
+        logging.getLogger("pg_replica").addHandler(logging.StreamHandler(sys.stdout))
+        def blocking():
+            signal.signal(signal.SIGINT, signal.default_int_handler)
+            connection = connect(url)
+            connection.execute("INSERT")
+            connection.commit()
+        async def in_a_task():
+            asyncio.get_running_loop().add_signal_handler(signal.SIGINT, asyncio.current_task().cancel)
+            connection = await AsyncConnection.connect(url)
+            await connection.execute("INSERT")
+            await connection.commit()
+        print("ready")
+        try:
+            {call}
+        except (KeyboardInterrupt, asyncio.CancelledError):
+            print("ended")"""
+    cluster.lose_commit, cluster.refusal = "after", refusal
+    process = start(program, cluster.url())
+    wait_until(lambda: any("was_committed" in sql for sql in cluster.statements))
+    process.send_signal(signal.SIGINT)
+    output = result(process)
+    assert f"commit token {cluster.committed[0]} " in output and output.endswith("ended")
