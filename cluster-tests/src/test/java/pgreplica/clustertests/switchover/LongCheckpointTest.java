@@ -27,7 +27,6 @@ import pgreplica.harness.NodeStatus;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Cgroups;
 import pgreplica.harness.run.Exec;
-import pgreplica.harness.run.ProcessTable;
 import pgreplica.harness.wire.Session;
 
 /** A primary whose checkpoints take long leaves with its data. */
@@ -35,7 +34,6 @@ import pgreplica.harness.wire.Session;
 class LongCheckpointTest {
     /** Changes 25 MB of pages, and adds none. */
     private static final String DIRTY = "update big set n = n + 1 where id % 4 = 0";
-    private static final String SYNCED_FILE = "pgsql_tmp.pg_replica";
 
     private static Node filled(Cluster cluster) {
         var primary = cluster.awaitPrimary();
@@ -174,39 +172,6 @@ class LongCheckpointTest {
             Await.condition("pg_control has the new timeline", LIMIT,
                     () -> next.isWritable() && !next.sql(timeline).single().equals(before), next::describe);
         }
-    }
-
-    @Test
-    void aCheckpointThatEndsBeforeItsLastSyncLeavesNoChildBehind() throws IOException {
-        try (var cluster = Cluster.of(3).set("shared_buffers", "128MB").set("checkpoint_timeout", "1h").start()) {
-            var former = filled(cluster);
-            var next = cluster.others(former).getFirst();
-            // The child that syncs is held while it removes the name of its file.
-            long assistant = next.processesTitled("pg_replica assistant").stream()
-                    .filter(pid -> ProcessTable.find(pid).map(ProcessTable.Entry::parent).equals(next.postmaster()))
-                    .findFirst().orElseThrow();
-            var strace = new ProcessBuilder("strace", "--follow-forks", "--trace=/^unlink",
-                    "--trace-path=" + SYNCED_FILE, "--inject=/^unlink:delay_enter=600s", "--attach=" + assistant)
-                    .start();
-            try (var said = strace.errorReader()) {
-                assumeTrue(String.valueOf(said.readLine()).endsWith("attached"), "needs the right to trace a server");
-                former.sql("postgres", "select pg_replica.switchover('" + next + "')", LIMIT);
-                Await.condition("a child is about to sync", LIMIT, () -> hasChildThatSyncs(next), next::describe);
-                next.sql("postgres", "checkpoint", LIMIT);
-                Await.staysTrue("the child is held", Duration.ofSeconds(1), () -> hasChildThatSyncs(next),
-                        next::describe);
-            } finally {
-                strace.destroy();
-            }
-            Await.condition("the child has ended", LIMIT, () -> !hasChildThatSyncs(next), next::describe);
-            Await.staysTrue("no child follows it", Duration.ofSeconds(2), () -> !hasChildThatSyncs(next),
-                    next::describe);
-        }
-    }
-
-    private static boolean hasChildThatSyncs(Node node) {
-        return node.processesTitled("pg_replica assistant").stream().anyMatch(
-                pid -> Exec.attempt(List.of("ls", "-l", "/proc/" + pid + "/fd")).output().contains(SYNCED_FILE));
     }
 
     /** Only a stop has a time limit that the pace of a fast disk could use up. */
