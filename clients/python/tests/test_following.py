@@ -48,7 +48,8 @@ def test_a_login_waits_for_the_promotion(cluster, driver, monkeypatch):
 def test_logins_with_a_short_timeout_get_through_when_only_the_primarys_port_is_closed(cluster, monkeypatch):
     async def log_in():
         for _ in range(100):
-            with contextlib.suppress(asyncio.TimeoutError):
+            # If the timeout comes during the login on one host, psycopg 3.2 goes on, and raises the last host's error.
+            with contextlib.suppress(asyncio.TimeoutError, psycopg.OperationalError):
                 return await (await asyncio.wait_for(pg_replica.psycopg.AsyncConnection.connect(url), 0.3)).close()
         pytest.fail("each login has spent its time on the HTTP ports")
 
