@@ -66,6 +66,8 @@ class Commit:
         self._reason = "" if self.token else "the server has reported no commit token"
         self._is_hopeless = not self.token
         self._unknown: Exception | None = None
+        # An application may commit while it handles an earlier interruption.
+        self._handled = sys.exc_info()[1]
 
     def pauses(self, seconds: float) -> Iterator[float]:
         """Yields the pause before each question. It is random, because all clients of a lost primary ask at once."""
@@ -80,17 +82,21 @@ class Commit:
         try:
             yield
         except BaseException as failure:
-            # psycopg lets an interrupted question end. If the question fails, it raises that error instead.
-            for raised in (failure, failure.__context__):
-                if raised is not None and not isinstance(raised, Exception):
-                    self._reason = "the application has interrupted the commit"
-                    self._report_unknown()
-                    raise raised from None
+            self.raise_interruption(failure)
             sqlstate = getattr(failure, "sqlstate", None) or getattr(failure, "pgcode", None) or ""
             self._reason = str(failure).strip()
             if sqlstate in ("3F000", "42883"):
                 self._reason = "this database needs CREATE EXTENSION pg_replica or ALTER EXTENSION pg_replica UPDATE"
             self._is_hopeless = sqlstate.startswith(("22", "42", "3F"))
+
+    def raise_interruption(self, failure: BaseException) -> None:
+        """psycopg lets an interrupted statement end. If the statement fails, psycopg raises that error instead."""
+        for raised in (failure, failure.__context__):
+            if raised is not None and raised is not self._handled and not isinstance(raised, Exception):
+                if self.committed is None:
+                    self._reason = "the application has interrupted the commit"
+                    self._report_unknown()
+                raise raised from None
 
     def conclude(self, error: Exception, not_committed: type[Exception], unknown: type[Exception]) -> None:
         if self.committed is None:

@@ -117,6 +117,7 @@ class Connection(_Following, psycopg.Connection[Row]):
 
     def _resolve(self, commit: Commit, error: Exception) -> None:
         self.lost_commit, self._has_lost_commit = commit, True
+        commit.raise_interruption(error)
         for pause in commit.pauses(self._target.settings.resolve_timeout):
             with commit.asking():
                 time.sleep(pause)
@@ -202,6 +203,7 @@ class AsyncConnection(_Following, psycopg.AsyncConnection[Row]):
 
     async def _resolve(self, commit: Commit, error: Exception) -> None:
         self.lost_commit, self._has_lost_commit = commit, True
+        commit.raise_interruption(error)
         for pause in commit.pauses(self._target.settings.resolve_timeout):
             with commit.asking():
                 await asyncio.sleep(pause)

@@ -54,6 +54,7 @@ class Cluster:
         # An SQLSTATE with which was_committed() fails, "silence", or "late": 55000 after a cancel request.
         self.refusal = None
         # "before" or "after": the next COMMIT loses its connection in a failover, before or after its effect.
+        # "late" is "after", but first waits for a cancel request.
         self.lose_commit = None
 
     def url(self, attributes="read-write", http=None):
@@ -263,6 +264,8 @@ class _Session:
         when, self.cluster.lose_commit = self.cluster.lose_commit, None
         if self.token and self.status == b"T" and when != "before":
             self.cluster.committed.append(self.token)
+        if when == "late":
+            wait_until(lambda: self.node.cancels)
         if when:
             self.cluster.crash_and_promote((self.cluster.nodes.index(self.node) + 1) % 3)
             raise EOFError

@@ -159,6 +159,16 @@ def test_without_an_answer_the_token_is_raised_and_logged(cluster, libpq, warnin
     assert str(unknown.value) in warnings() and "secret" not in str(warnings())
 
 
+def test_a_commit_in_the_handler_of_an_interruption_learns_its_outcome(cluster, libpq):
+    connection = begin(cluster, libpq)
+    cluster.lose_commit = "after"
+    try:
+        raise SystemExit
+    except SystemExit:
+        assert outcome(lambda: libpq.call(connection.commit())) == "normal"
+    assert questions(cluster) == 1
+
+
 @pytest.mark.parametrize(
     ("when", "refusal", "tidying"), [("after", None, "normal"), ("before", None, "normal"), ("after", "42501", "08007")]
 )

@@ -176,13 +176,19 @@ def test_an_interrupted_statement_sends_no_cancel_request_to_a_frozen_primary(cl
     assert (result(process), cluster.nodes[0].cancels) == ("ended", 0 if is_frozen else 1)
 
 
-# With "late", psycopg raises the server's refusal in place of the interruption.
+# With "late", psycopg raises the error of COMMIT or of the question in place of the interruption.
 @pytest.mark.parametrize(
-    ("call", "refusal"),
-    [("blocking()", "late"), ("asyncio.run(in_a_task())", "late"), ("asyncio.run(in_a_task())", "55000")],
+    ("call", "when", "refusal"),
+    [
+        ("blocking()", "late", None),
+        ("blocking()", "after", "late"),
+        ("asyncio.run(in_a_task())", "late", None),
+        ("asyncio.run(in_a_task())", "after", "late"),
+        ("asyncio.run(in_a_task())", "after", "55000"),
+    ],
 )
-def test_an_interrupted_commit_ends_and_logs_its_token(cluster, call, refusal):
-    if refusal == "late" and not hasattr(psycopg.Connection, "cancel_safe"):
+def test_an_interrupted_commit_ends_and_logs_its_token(cluster, call, when, refusal):
+    if "late" in (when, refusal) and not hasattr(psycopg.Connection, "cancel_safe"):
         pytest.skip("before psycopg 3.2")
     program = f"""
         import asyncio, logging, signal
@@ -203,9 +209,9 @@ def test_an_interrupted_commit_ends_and_logs_its_token(cluster, call, refusal):
             {call}
         except (KeyboardInterrupt, asyncio.CancelledError):
             print("ended")"""
-    cluster.lose_commit, cluster.refusal = "after", refusal
+    cluster.lose_commit, cluster.refusal = when, refusal
     process = start(program, cluster.url())
-    wait_until(lambda: any("was_committed" in sql for sql in cluster.statements))
+    wait_until(lambda: any(("was_committed" if refusal else "COMMIT") in sql for sql in cluster.statements))
     process.send_signal(signal.SIGINT)
     output = result(process)
     assert f"commit token {cluster.committed[0]} " in output and output.endswith("ended")
