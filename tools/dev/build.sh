@@ -94,7 +94,8 @@ build_extension() {
             make_extension "$out" "$pg_config" "${@:3}" all 2>&1 | tee -a "$out/warnings" >&2
         fi
     fi
-    put "$out" extension/pg_replica.control extension/sql/*.sql "$out/extension/pg_replica.so"
+    # With the script in test/sql, which does not ship, tests can create each former version of the extension.
+    put "$out" extension/pg_replica.control extension/{,test/}sql/*.sql "$out/extension/pg_replica.so"
 }
 
 # Writes build/compile_commands.json, from which an editor learns how each C file of the extension is compiled.

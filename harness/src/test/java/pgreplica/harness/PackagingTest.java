@@ -57,6 +57,9 @@ class PackagingTest {
         var version = meta.get("version").toString();
         var provided = Json.object(Json.object(meta.get("provides")).get("pg_replica"));
         assertThat(provided.get("version")).isEqualTo(version);
+        assertThat(provided.get("file")).isEqualTo("sql/pg_replica--" + version + ".sql");
+        assertThat(first("extension/" + provided.get("file"), "schema of pg_replica ([0-9.]*[0-9])"))
+                .isEqualTo(version);
         assertThat(first("extension/pg_replica.control", "default_version = '(.*)'")).isEqualTo(version);
         assertThat(first("packaging/debian/changelog", "pg-replica \\((.*)-\\d+\\)")).isEqualTo(version);
         assertThat(first(CHART, "(?m)^version: (.*)")).isEqualTo(version);

@@ -183,7 +183,7 @@ class AnsibleTest extends OnAnsibleHosts {
                 sed -i "s/^Version: .*/&+$2/" DEBIAN/control
                 if [ -n "$3" ]; then
                     cp "$3/pg_replica.so" usr/lib/postgresql/*/lib
-                    cp "$3/pg_replica.control" usr/share/postgresql/*/extension
+                    cp "$3/pg_replica.control" "$3"/*.sql usr/share/postgresql/*/extension
                 fi
                 dpkg-deb --build --root-owner-group -Znone . "$4/pg-replica.deb"
                 """, "sh", home.resolve("package-" + number).toString(), String.valueOf(number), formerBuild,

@@ -35,6 +35,32 @@ class ExtensionUpdateTest {
             reset role;
             grant execute on function pg_replica.members to public;
             revoke execute on function pg_replica.members, pg_replica.rules from pg_monitor;""";
+    /** Lines that describe the extension and each of its objects, with no OID in them. */
+    private static final String SCHEMA = """
+            with objects as (
+                select classid, objid, pg_describe_object(classid, objid, 0) as name,
+                    coalesce(proacl, relacl, nspacl) as acl, coalesce(proowner, relowner, nspowner) as owner,
+                    coalesce(pg_get_functiondef(p.oid), pg_get_viewdef(c.oid)) as definition, reloptions
+                from (select classid, objid from pg_depend join pg_extension e on e.oid = refobjid
+                        where extname = 'pg_replica' and deptype = 'e'
+                    union select tableoid, oid from pg_proc where pronamespace = 'pg_replica'::regnamespace
+                    union select tableoid, oid from pg_class where relnamespace = 'pg_replica'::regnamespace
+                    union select tableoid, oid from pg_extension where extname = 'pg_replica') o
+                left join pg_proc p on (p.tableoid, p.oid) = (classid, objid)
+                left join pg_class c on (c.tableoid, c.oid) = (classid, objid)
+                left join pg_namespace n on (n.tableoid, n.oid) = (classid, objid))
+            select concat_ws(' | ', name, owner::regrole, definition, reloptions, acl is null) from objects
+            union all select name || ' comment ' || description
+                from objects join pg_description on (classoid, objoid) = (classid, objid)
+            union all select name || ' grant ' || unnest(acl) from objects
+            union all select name || ' initial grant ' || unnest(initprivs)
+                from objects join pg_init_privs on (classoid, objoid) = (classid, objid)
+            union all select format('%s needs %s %s', name, deptype, pg_describe_object(refclassid, refobjid, 0))
+                from objects join pg_depend using (classid, objid)
+            union all select format('%s needs %s %s', name, deptype, refobjid::regrole)
+                from objects join pg_shdepend using (classid, objid)
+                where dbid = (select oid from pg_database where datname = current_database())
+            union all select (to_jsonb(e) - 'oid')::text from pg_extension e where extname = 'pg_replica'""";
 
     private static Cluster cluster;
     private static Node node;
@@ -55,17 +81,61 @@ class ExtensionUpdateTest {
     @BeforeEach
     void reset() {
         sql("drop extension if exists pg_replica; alter default privileges revoke all on functions from everywhere;"
-                + " alter default privileges revoke all on schemas from everywhere, public");
+                + " alter default privileges revoke all on schemas from everywhere, public;"
+                + " alter default privileges revoke all on tables from everywhere, public;"
+                + " alter default privileges grant execute on functions to public");
+    }
+
+    /**
+     * An update leaves the rights to read that default privileges gave in an earlier transaction, so those are set
+     * after the first release is created, or in the same transaction.
+     */
+    @Test
+    @Guards(P12)
+    void aNewDatabaseEqualsOneThatWasUpdatedFromTheFirstRelease() {
+        var first = "create extension pg_replica version '1.0.0';";
+        for (var before : List.of("", "set local role admin;",
+                DEFAULTS + "alter default privileges grant all on tables to everywhere, public;",
+                "alter default privileges revoke execute on functions from public;")) {
+            reset();
+            sql(before + "create extension pg_replica");
+            var fresh = sql(SCHEMA);
+            assertThat(fresh).hasSizeGreaterThan(150).anyMatch(line -> line.contains("initial grant pg_monitor=X"))
+                    .noneMatch(line -> line.contains("everywhere"));
+
+            reset();
+            sql(before + first + UPDATE);
+            assertThat(sql(SCHEMA)).as(before).containsExactlyInAnyOrderElementsOf(fresh);
+
+            reset();
+            sql((before.contains("admin") ? before : "") + first);
+            sql(before + UPDATE);
+            assertThat(sql(SCHEMA)).as("later: " + before).containsExactlyInAnyOrderElementsOf(fresh);
+        }
+    }
+
+    /** Releases before 1.3.0 dump the extension WITH SCHEMA public, and each one names the arguments that it had. */
+    @Test
+    @Guards(P12)
+    @Tag("turn")
+    void aDumpOfEachReleaseIsRestoredWithItsGrants() {
+        for (var release : formerReleases()) {
+            reset();
+            sql("create extension pg_replica version '" + release + "';" + GRANTS);
+            var granted = callable("Team Lead");
+            var dumped = String.join("\n", statements());
+            reset();
+            sql(dumped + "reset all");
+            assertThat(callable("Team Lead")).as(release).containsAll(granted);
+            assertThat(callable("pg_monitor")).as(release).contains("status").doesNotContain("rules");
+        }
     }
 
     @Test
     @Guards(P12)
     @Tag("turn")
     void aDumpIsTheSameAfterAnUpdateFromEachRelease() {
-        var releases = sql("select version from pg_available_extension_versions v join pg_available_extensions"
-                + " using (name) where name = 'pg_replica' and version <> default_version");
-        assertThat(releases).contains("1.0.0", "1.3.0");
-        for (var release : releases) {
+        for (var release : formerReleases()) {
             var create = "create extension pg_replica schema pg_catalog version '" + release + "';";
             for (var history : List.of(DEFAULTS + create, create + DEFAULTS,
                     "set role admin;" + create + "reset role;")) {
@@ -147,17 +217,29 @@ class ExtensionUpdateTest {
         }
     }
 
+    private static List<String> formerReleases() {
+        var releases = sql("select version from pg_available_extension_versions v join pg_available_extensions"
+                + " using (name) where name = 'pg_replica' and version <> default_version");
+        assertThat(releases).contains("1.0.0", "1.3.0", "1.8.0");
+        return releases;
+    }
+
     private static List<String> callable(String role) {
         return sql("select proname from pg_proc where pronamespace = 'pg_replica'::regnamespace"
                 + " and has_function_privilege('" + role + "', oid, 'execute') order by 1");
     }
 
-    /** Without comments, psql's commands, and the arguments and columns to which releases have added. */
+    /** Without the arguments and columns to which releases have added. */
     private static List<String> dump() {
+        return statements().stream().map(line -> line.replaceAll("(members|history|switchover)\\(.*\\)", "$1()"))
+                .toList();
+    }
+
+    /** The lines of a dump, without comments and psql's commands. */
+    private static List<String> statements() {
         var target = node.superuser("updated");
         return Exec.run(node.command("pg_dump", "-h", target.host(), "-p", String.valueOf(target.port()), "-U",
-                target.user(), "updated")).lines().filter(line -> !line.matches("|--.*|\\\\.*"))
-                .map(line -> line.replaceAll("(members|history|switchover)\\(.*\\)", "$1()")).toList();
+                target.user(), "updated")).lines().filter(line -> !line.matches("|--.*|\\\\.*")).toList();
     }
 
     private static List<String> sql(String sql) {
