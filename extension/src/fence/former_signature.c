@@ -1,12 +1,10 @@
 /*
  * fence/former_signature.c
- *		GRANT and REVOKE that name switchover() or reinit() as release 1.0.0 declared it.
+ *		GRANT and REVOKE that name a function as an earlier release declared it.
  *
- * Release 1.1.0 gave it a third argument.  A second function with the former
- * two would not help: calls with two arguments would be ambiguous, or need a
- * grant of their own.  So the statement is changed instead.
- *
- * Release 1.3.0 added a second reinit().  The name alone still means the first.
+ * A dump names a function with its arguments, and would lose the grants on one that has gained a boolean since.
+ * A second function with the former arguments would not help: calls would be ambiguous, or need a grant of their own.
+ * So the statement is changed instead.
  */
 #include "postgres.h"
 
@@ -15,6 +13,16 @@
 #include "utils/lsyscache.h"
 
 #include "fence/former_signature.h"
+
+static bool
+lacks_last_argument(ObjectWithArgs *named)
+{
+	const char *name = strVal(llast(named->objname));
+
+	return ((strcmp(name, "switchover") == 0 && list_length(named->objargs) == 2) ||
+			(strcmp(name, "promote_cluster") == 0 && list_length(named->objargs) == 1)) &&
+		   !OidIsValid(LookupFuncWithArgs(OBJECT_FUNCTION, named, true));
+}
 
 static bool
 is_of_pg_replica(Oid function)
@@ -33,18 +41,12 @@ pgr_former_signature_replace(PlannedStmt *planned)
 	planned = copyObject(planned);
 	foreach (cell, ((GrantStmt *) planned->utilityStmt)->objects)
 	{
-		ObjectWithArgs *named = lfirst(cell);
-		ObjectWithArgs *present = copyObject(named);
-		const char *name = strVal(llast(named->objname));
+		ObjectWithArgs *present;
 
-		if (strcmp(name, "reinit") == 0 && named->args_unspecified)
-			present->objargs = list_make1(SystemTypeName("text"));
-		else if (strcmp(name, "switchover") == 0 && list_length(named->objargs) == 2 &&
-				 !OidIsValid(LookupFuncWithArgs(OBJECT_FUNCTION, named, true)))
-			present->objargs = lappend(present->objargs, SystemTypeName("bool"));
-		else
+		if (!lacks_last_argument(lfirst(cell)))
 			continue;
-		present->args_unspecified = false;
+		present = copyObject((ObjectWithArgs *) lfirst(cell));
+		present->objargs = lappend(present->objargs, SystemTypeName("bool"));
 		present->objfuncargs = NIL;
 		if (is_of_pg_replica(LookupFuncWithArgs(OBJECT_FUNCTION, present, true)))
 			lfirst(cell) = present;

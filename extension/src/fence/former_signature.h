@@ -1,6 +1,6 @@
 /*
  * fence/former_signature.h
- *		GRANT and REVOKE that name switchover() as release 1.0.0 declared it.
+ *		GRANT and REVOKE that name a function as an earlier release declared it.
  */
 #ifndef PGR_FORMER_SIGNATURE_H
 #define PGR_FORMER_SIGNATURE_H

@@ -45,7 +45,7 @@ public class PrivilegesTest {
             for (var function : ACTING) refused(node, "watching", function);
             assertThatThrownBy(() -> ask(node, "acting", "failover()"))
                     .hasMessageContaining("no standby can take over");
-            node.sql("grant execute on function pg_replica.reinit to acting");
+            node.sql("grant execute on function pg_replica.reinit(text) to acting");
             assertThatThrownBy(() -> ask(node, "acting", "reinit('n1')")).hasMessageContaining("it is the primary");
             refused(node, "acting", "reinit('n1', true)");
         }
