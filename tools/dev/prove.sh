@@ -8,7 +8,7 @@ stages_of_prove() {
     stage "$seeded" JAVA_TOOL_OPTIONS=-Djqwik.tries.default=1000 unit
     for part in {0..9}; do stage sim --from $((seed + part * 2000)) --seeds 2000 --keep-going; done
     stage twin --promises 200000 "$seed"
-    stage explore split-brain durability directed --seed "$seed"
+    stage explore split-brain durability birth turning-on directed --seed "$seed"
     stage "$seeded" fuzz 600
     stages_in_turn mutants host-mutants pit
     for version in 15 17 18; do

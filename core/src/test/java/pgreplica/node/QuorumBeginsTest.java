@@ -86,6 +86,29 @@ class QuorumBeginsTest {
         assertThat(alone.open()).as("there is no other node").contains(N1);
     }
 
+    /** Standbys that still catch up lack what the founder has acknowledged. */
+    @Test
+    void aFounderThatCommitsAloneIsNamedInTheLogFirst() {
+        var cluster = founding(3, SyncWish.Mode.QUORUM_AVAILABLE);
+        cluster.members.values().forEach(member -> member.confirms = flushed -> HARDLY_ANYTHING);
+        cluster.member("n1").end = new Lsn(0x9000000);
+        for (int i = 0; i < 800 && cluster.open().isEmpty(); i++) cluster.run(10);
+        assertThat(cluster.open()).contains(N1);
+        assertThat(committed(cluster).members()).map(SyncSet.Member::node).containsExactly(N1);
+        cluster.run(3000);
+        cluster.kill("n1");
+        cluster.run(20_000);
+        assertThat(cluster.open()).as(() -> String.join("\n", cluster.log)).isEmpty();
+    }
+
+    @Test
+    void twoNodesWaitForEachOther() {
+        var cluster = founding(2, SyncWish.Mode.QUORUM);
+        cluster.run(8000);
+        assertThat(cluster.open()).contains(N1);
+        assertThat(committed(cluster).standbys()).isEqualTo(1);
+    }
+
     /** The log comes first when fewer are waited for: for a moment Postgres waits for more than it says. */
     @Test
     void theFenceStaysOpenWhileOneSettingReplacesAnother() {
@@ -189,7 +212,8 @@ class QuorumBeginsTest {
         cluster.run(1000);
         wish(cluster, SyncWish.Mode.QUORUM, 0);
         cluster.run(3000);
-        assertThat(committed(cluster)).isEqualTo(SyncSet.NONE);
+        assertThat(committed(cluster).members()).as("the primary goes on alone, and the log says so")
+                .map(SyncSet.Member::node).containsExactly(N1);
         wish(cluster, SyncWish.Mode.QUORUM_AVAILABLE, 0);
         cluster.run(1000);
         lookAgain(cluster);

@@ -228,8 +228,7 @@ final class History {
             complete &= other.history.heardPrimaryMillis == world.nowMillis;
             if (!other.witness) standbys++;
         }
-        int needed = sync.mode() == SyncWish.Mode.OFF ? 0
-                : Math.min(Math.max(sync.standbys(), (world.present() - 1) / 2), standbys);
+        int needed = world.standbysWanted();
         if (!primaryWhenComplete.equals(Optional.of(host)) && host.postgres.sync.readers.standbys() < needed)
             successorServedWithFewer = true;
         if (!complete || goodStreams() < standbys || !host.postgres.sync.readers.waitFor(needed, standbys)) {

@@ -100,6 +100,8 @@ final class Host {
     int life;
     /** The sync_mode that its core was last given. */
     SyncWish.Mode knownMode = SyncWish.Mode.OFF;
+    /** When that mode last changed from off. */
+    long synchronousSinceMillis;
     /** The state that the promises were last checked on. */
     RaftState checked;
     /** Chance that the power fails in the middle of a list of actions. */
@@ -272,7 +274,7 @@ final class Host {
         session = Optional.of(new Session());
         limits = ownLimits.orElse(new Limits(5000, world.maxFailoverLagBytes, world.lastPrimaryWaitMillis));
         var sync = witness && ownLimits.isPresent() ? SyncWish.OFF : world.sync;
-        knownMode = sync.mode();
+        learn(sync);
         // Wall clocks may show anything: they are for people's eyes only.
         var settings = new Settings(id, known, knownTimeoutMillis, knownPriority, limits.graceMillis(),
                 limits.lagBytes(), limits.waitMillis(), sync, witness, release,
@@ -310,6 +312,11 @@ final class Host {
     }
 
     /** An operator reloads the configuration. */
+    private void learn(SyncWish sync) {
+        if (knownMode == SyncWish.Mode.OFF) synchronousSinceMillis = world.nowMillis;
+        knownMode = sync.mode();
+    }
+
     void configure() {
         wishedMillis = world.nowMillis;
         give(new Event.Configured(world.sync, mismatchAllowed));
@@ -358,7 +365,7 @@ final class Host {
             return;
         }
         world.events++;
-        if (event instanceof HostEvent.Plain(Event.Configured(var sync, _))) knownMode = sync.mode();
+        if (event instanceof HostEvent.Plain(Event.Configured(var sync, _))) learn(sync);
         world.promises.followTheMode(this);
         var timed = new HostEvent.Timed(clock.now(), event);
         if (world.traces) world.say(this, "<- " + Words.of(event));

@@ -144,17 +144,14 @@ final class Invariants {
         }
     }
 
-    /**
-     * P3: as long as the operators want standbys to be waited for, no leader makes an end of it; two nodes need none
-     * (B7).
-     */
+    /** P3: as long as the operators want standbys to be waited for, no leader makes an end of it (B7). */
     private void asksOn(Host host, Entry entry) {
         var state = host.state().orElseThrow();
         boolean own = state.raft().isLeader() && entry.position().term().equals(state.raft().term());
         long wished = Math.max(host.wishedMillis, world.promises.lossAllowedMillis);
         if (!isWaiver(entry) || !own || world.nowMillis - wished < OPERATORS_PATIENCE_MILLIS) return;
         var mode = host.knownMode;
-        boolean needed = Math.max(state.settings().listed().size(), state.raft().configuration().voters().size()) > 2;
+        boolean needed = Math.max(state.settings().listed().size(), state.raft().configuration().voters().size()) > 1;
         if (mode != SyncWish.Mode.OFF && needed) {
             throw new Broken("P3: " + host.id + " waits for no standby any more, and the mode is " + mode);
         }
@@ -262,9 +259,7 @@ final class Invariants {
             dataNodes++;
             everyone &= sync.has(host.id, host.postgres.incarnation());
         }
-        int minority = (world.present() - 1) / 2;
-        int wanted = world.sync.mode() == SyncWish.Mode.OFF ? 0
-                : Math.min(Math.max(world.sync.standbys(), minority), dataNodes - 1);
+        int wanted = world.standbysWanted();
         boolean whole = sync.standbys() == wanted && (wanted == 0 ? sync.equals(SyncSet.NONE)
                 : everyone && sync.members().size() == dataNodes);
         return whole ? "" : "the sync set is " + sync + ", not " + wanted + " of " + dataNodes;

@@ -24,12 +24,15 @@ final class Promises {
     /** A commit whose client was told. */
     private record Commit(Wal.Branch branch, long lsn) {}
 
+    private static final long TURNING_ON_MILLIS = 2000;
+
     private final World world;
     private final TreeMap<Integer, NodeId> timelines = new TreeMap<>();
     private final List<Commit> acknowledged = new ArrayList<>();
     private final List<Commit> promised = new ArrayList<>();
     private final List<Commit> unpromised = new ArrayList<>();
     private long logLines;
+    private long openedMillis;
     /** An operator gave up what only lost nodes may hold, until the next primary serves. */
     private boolean lossAllowed;
     long lossAllowedMillis;
@@ -52,23 +55,37 @@ final class Promises {
     }
 
     void acknowledged(Host host, Wal.Branch branch, long lsn, boolean durable) {
+        unpromised.add(noteAcknowledged(host, branch, lsn));
+        if (durable) this.durable++;
+        boolean quorum = durable && world.history.standbysNeeded > 0 && !world.history.reconfigures;
+        if (quorum || isBoundByItsMode(host)) promiseCommitsOf(host);
+        if (durable) world.invariants.holdToItsLog(host);
+    }
+
+    private Commit noteAcknowledged(Host host, Wal.Branch branch, long lsn) {
         acknowledgements++;
         world.downtime.acknowledged(host, branch, lsn);
         var commit = new Commit(branch, lsn);
         acknowledged.add(commit);
         world.history.commits.add(new History.Commit(host, branch, lsn, world.nowMillis));
-        if (durable) this.durable++;
-        // While a quorum is being introduced its standbys are waited for, and nobody was promised anything yet (A8).
-        unpromised.add(commit);
-        if (durable && world.history.standbysNeeded > 0 && !world.history.reconfigures) promiseCommitsOf(host);
-        if (durable) world.invariants.holdToItsLog(host);
         oneOpenFence();
+        return commit;
+    }
+
+    /**
+     * A synchronous mode binds a primary from its first commit, whether or not a standby has caught up. One that served
+     * already needs a moment to tell a majority.
+     */
+    private boolean isBoundByItsMode(Host host) {
+        long since = host.synchronousSinceMillis;
+        return host.knownMode != SyncWish.Mode.OFF && (since < openedMillis
+                || !world.isRecent(Math.max(since, world.history.handoverMillis), TURNING_ON_MILLIS)
+                        && !world.history.hadSlowDisks());
     }
 
     /** A quorum that is introduced later confirms the flushed WAL, and promises nothing for this commit (A8). */
     void acknowledgedUnflushed(Host host, Wal.Branch branch, long lsn) {
-        acknowledged(host, branch, lsn, false);
-        unpromised.removeLast();
+        noteAcknowledged(host, branch, lsn);
         if (world.history.standbysNeeded > 0) world.history.commits.removeLast();
     }
 
@@ -77,6 +94,7 @@ final class Promises {
         oneOpenFence();
         world.failovers.opens(host);
         world.history.opens(host);
+        openedMillis = world.nowMillis;
         if (lossAllowed) promised.removeIf(commit -> !host.postgres.wal().contains(commit.branch(), commit.lsn()));
         lossAllowed = false;
         for (var commit : promised) {

@@ -92,6 +92,9 @@ final class Run implements Story {
             world.in(dice.between(0, 2000), host::boot);
         }
         world.start();
+        var birth = new Dice(world.seed, "birth");
+        if (world.sync.mode() != SyncWish.Mode.OFF && world.hosts.getFirst().upgradesAtBoot == 0 && birth.chance(0.5))
+            new FirstCommits(world, birth).atBirth();
         recoverWithin(FOUNDING_MILLIS, "after the start");
         for (int round = 1; round <= 2; round++) {
             var faults = new Faults(world, round, only);
@@ -113,7 +116,17 @@ final class Run implements Story {
         beClumsy(new Dice(world.seed, "clumsy operator"));
         restoreABackup(new Dice(world.seed, "restore"));
         stall(new Dice(world.seed, "stalls"));
+        becomeSynchronous(new Dice(world.seed, "change of the mode"));
         overload(new Dice(world.seed, "overload"));
+    }
+
+    private void becomeSynchronous(Dice dice) {
+        var wish = anySync(dice, world.hosts.size());
+        boolean possible = world.everyHostVotes()
+                && world.hosts.stream().allMatch(host -> host.powered && host.upgradesAtBoot == 0);
+        if (!possible || world.sync.mode() != SyncWish.Mode.OFF || wish.mode() == SyncWish.Mode.OFF) return;
+        new FirstCommits(world, dice).afterChangeTo(wish);
+        recoverWithin(RECOVERY_MILLIS, "after a change of the mode");
     }
 
     private void stall(Dice dice) {

@@ -116,6 +116,16 @@ final class World {
                         && state.raft().configuration().voters().size() == present());
     }
 
+    /** For how many standbys a commit waits when all are there. */
+    int standbysWanted() {
+        if (sync.mode() == SyncWish.Mode.OFF) return 0;
+        return Math.min(Math.max(sync.standbys(), Math.max((present() - 1) / 2, 1)), dataNodes() - 1);
+    }
+
+    private int dataNodes() {
+        return (int) hosts.stream().filter(host -> host.present && !host.witness).count();
+    }
+
     int present() {
         int present = 0;
         for (var host : hosts) {

@@ -6,7 +6,6 @@ import java.util.Optional;
 import java.util.SortedSet;
 import java.util.TreeSet;
 import pgreplica.base.Division;
-import pgreplica.base.FrozenSet;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
@@ -38,8 +37,23 @@ public final class Quorum {
         if (turn.fence.untilMillis() > 0) return true; // An open fence stays open while settings change.
         // A handover that was given up may have left its target as the only member.
         if (!sync.admits(turn.self()) || !turn.syncing.target().orElse(sync).admits(turn.self())) return false;
-        if (!sync.waits()) return turn.settings.sync().mode() != SyncWish.Mode.QUORUM || wanted(turn) == 0;
-        return isInForce(turn, sync) || isTargetInForce(turn);
+        if (sync.waits()) return isInForce(turn, sync) || isTargetInForce(turn);
+        return wanted(turn) == 0 || turn.settings.sync().mode() != SyncWish.Mode.QUORUM && !sync.members().isEmpty();
+    }
+
+    /**
+     * The set that names this primary alone, if it commits in a synchronous mode, or is about to, and the log does not
+     * say yet who has the commits. Without that entry a standby that still catches up could be promoted (B7).
+     */
+    public static Optional<SyncSet> first(Turn turn) {
+        boolean commits = turn.leaving.stage().leavesFenceOpen()
+                && (turn.fence.untilMillis() > 0 || turn.settings.sync().mode() != SyncWish.Mode.QUORUM);
+        boolean unnamed = turn.cluster.sync().members().isEmpty() && wanted(turn) > 0;
+        return commits && unnamed ? Optional.of(SyncSet.alone(own(turn))) : Optional.empty();
+    }
+
+    private static Member own(Turn turn) {
+        return new Member(turn.self(), turn.instance.identity().incarnation());
     }
 
     /** A commit may be acknowledged only when a quorum has confirmed it. */
@@ -134,7 +148,7 @@ public final class Quorum {
         int wanted = wanted(turn);
         if (wanted == 0) return sync.equals(SyncSet.NONE) ? Optional.empty() : Optional.of(SyncSet.NONE);
 
-        var own = new Member(turn.self(), turn.instance.identity().incarnation());
+        var own = own(turn);
         var ready = ready(turn);
         boolean available = turn.settings.sync().mode() == SyncWish.Mode.QUORUM_AVAILABLE;
         if (!sync.waits()) {
@@ -194,30 +208,21 @@ public final class Quorum {
 
     /**
      * How many standbys a commit should wait for: as many nodes as may fail, so that any majority of voters holds a
-     * member that has it (B7). A node that lost its Raft state is listed but no voter until it is admitted anew. It
-     * counts all the same, so that commits become no less safe meanwhile (A11).
+     * member that has it, and at least one (B7). A node that lost its Raft state is listed but no voter until it is
+     * admitted anew. It counts all the same, so that commits become no less safe meanwhile (A11).
      */
     public static int wanted(Turn turn) {
-        return wanted(turn, turn.cluster.removed());
-    }
-
-    /** Whether commits wait for standbys, and would for none any more if this node were taken out. */
-    public static boolean isLostWithout(Turn turn, NodeId node) {
-        return turn.cluster.sync().waits() && wanted(turn, FrozenSet.with(turn.cluster.removed(), node)) == 0;
-    }
-
-    private static int wanted(Turn turn, SortedSet<NodeId> removed) {
         if (turn.settings.sync().mode() == SyncWish.Mode.OFF) return 0;
         var nodes = new TreeSet<NodeId>();
         for (var voter : turn.raft.configuration().voters()) nodes.add(voter.node());
         for (var listed : turn.settings.listed()) nodes.add(listed.node());
-        nodes.removeAll(removed);
+        nodes.removeAll(turn.cluster.removed());
         int others = 0;
         for (var node : nodes) {
             if (!node.equals(turn.self()) && !turn.peer(node).isWitness()) others++;
         }
-        int minority = (int) Division.quotient(nodes.size() - 1, 2);
-        return Math.min(Math.max(turn.settings.sync().standbys(), minority), others);
+        int least = Math.max((int) Division.quotient(nodes.size() - 1, 2), 1);
+        return Math.min(Math.max(turn.settings.sync().standbys(), least), others);
     }
 
     /** Standbys that may join: they answer and lag by little. */

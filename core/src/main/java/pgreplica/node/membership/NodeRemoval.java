@@ -7,7 +7,6 @@ import pgreplica.cluster.ClusterCommand;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.consensus.Requests;
 import pgreplica.node.facts.Membership;
-import pgreplica.node.facts.Quorum;
 import pgreplica.node.message.Request;
 import pgreplica.node.server.Copies;
 import pgreplica.node.state.Turn;
@@ -63,11 +62,6 @@ public final class NodeRemoval {
             return Optional.of("the list of removed nodes in check() is full; first call " + room.get());
         if (!Copies.commitsGoOnWithout(turn, node, Long.MAX_VALUE))
             return Optional.of("commits wait for it, because too few other standbys confirm them");
-        if (Quorum.isLostWithout(turn, node)) {
-            return Optional
-                    .of("commits would wait for no standby any more; set pg_replica.sync_standbys = 1 on all nodes, or "
-                            + "sync_mode = off");
-        }
         int rest = 0;
         int answering = 0;
         for (var voter : turn.raft.configuration().voters()) {

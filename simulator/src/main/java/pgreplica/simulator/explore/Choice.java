@@ -46,6 +46,8 @@ record Choice(Kind kind, int a, int b) {
         LAG,
         /** Node {@code a} reads another sync mode, the {@code b}th of {@link Machine#WISHES}. */
         CONFIGURE,
+        /** An operator asks node {@code a} to take node {@code b} out of the cluster. */
+        REMOVE,
         /** The data directory is lost and made anew. */
         LOSE_DATA,
         /** The state directory is lost. */
@@ -84,6 +86,7 @@ record Choice(Kind kind, int a, int b) {
             case TIMEOUT -> "timeout " + first;
             case CUT -> "cut " + first + " n" + (b + 1);
             case LAG -> "write " + first + ", which " + b + " standbys receive";
+            case REMOVE -> "remove n" + (b + 1);
             case JOIN -> "join";
             case CONFIGURE -> "configure " + first + " " + Machine.WISHES.get(b);
             case ISOLATE, FREEZE, THAW, POWER_OFF, BOOT, KILL_POSTMASTER, CRASH_BACKEND, KILL_WORKER, START_WORKER,

@@ -6,6 +6,7 @@ import java.util.Optional;
 import java.util.function.Consumer;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.message.Event;
+import pgreplica.node.message.Request;
 import pgreplica.simulator.explore.Interner.Unique;
 
 /** A cluster in the making: one choice is carried out, and what must hold is checked on the way. */
@@ -92,6 +93,7 @@ final class Draft {
                         queue.stream().filter(item -> item.value instanceof Item.Flow).skip(choice.b()).toList());
             }
             case CONFIGURE -> step(a, new Event.Configured(Machine.WISHES.get(choice.b()), false), 0);
+            case REMOVE -> step(a, new Event.Requested(2, new Request.Remove(machine.id(choice.b()), true)), 0);
             case LOSE_DATA -> loseData(a);
             case LOSE_STATE -> loseState(a);
         }
@@ -425,7 +427,7 @@ final class Draft {
             for (var commit : ledger.written()) {
                 boolean own = commit.branch().equals(server.wal().branch()) && commit.end() <= server.wal().end();
                 if (!own || ledger.acknowledged().contains(commit)) continue;
-                if (machine.promises(server) && server.sync().releases(Wal.lsn(commit.end()), receivers)) {
+                if (machine.promises(member(i)) && server.sync().releases(Wal.lsn(commit.end()), receivers)) {
                     say("  " + machine.id(i) + " ACKNOWLEDGES " + commit);
                     ledger = ledger.acknowledged(commit);
                     Watch.acknowledged(this, i, commit);

@@ -22,7 +22,8 @@ public final class ExploreCommand implements Callable<Integer> {
     private static final List<String> DEEP_RULES = List.of("A2", "A4", "A7", "A8", "P16");
 
     @Parameters(index = "0..*",
-            description = "split-brain (P2), durability (P3), leaving (P16): all within bounds, then random walks; "
+            description = "split-brain (P2), durability, birth, turning-on (P3), leaving (P16): all within bounds, "
+                    + "then random walks; "
                     + "setting: the processes of one server that read synchronous_standby_names (A13); "
                     + "directed: that, and the searches of simulator/src/explorations.txt; all if none is named")
     private List<String> what;
@@ -105,18 +106,11 @@ public final class ExploreCommand implements Callable<Integer> {
         return rules != null && !rules.contains("A13") || SettingSearch.all(System.out::println);
     }
 
-    /** @return the cluster that founded itself and is well */
-    static Cluster founded(Machine machine) {
-        var cluster = machine.unfounded();
-        for (var choice : Prologue.of(machine)) cluster = machine.draft(cluster).take(choice).done();
-        return cluster;
-    }
-
     private boolean search(
             Property property, int size, Bounds bounds, Plan plan, String called, long most, Consumer<String> report) {
         long start = System.nanoTime();
         var machine = new Machine(size, property);
-        var first = founded(machine);
+        var first = Prologue.of(machine);
         report.accept(property + ", " + size + " nodes, " + called + " within " + bounds + ":");
         var search = new Search(machine, bounds, plan, most, seconds, report);
         var found = search.from(first);
@@ -130,7 +124,7 @@ public final class ExploreCommand implements Callable<Integer> {
     private boolean walks(Property property, int size) {
         if (walks <= 0) return true;
         var machine = new Machine(size, property);
-        var first = founded(machine);
+        var first = Prologue.of(machine);
         var random = new Walks(machine, new Bounds(10, 10, property.writes * 3, losses, (size - 1) / 2), seed);
         var found = Optional.<Search.Counterexample>empty();
         for (long i = 0; i < walks && found.isEmpty(); i++) found = random.walk(first, STEPS_OF_A_WALK);

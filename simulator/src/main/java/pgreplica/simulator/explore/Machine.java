@@ -26,6 +26,7 @@ final class Machine {
     static final List<SyncWish> WISHES = List.of(SyncWish.OFF, new SyncWish(SyncWish.Mode.QUORUM, 0),
             new SyncWish(SyncWish.Mode.QUORUM, 3), new SyncWish(SyncWish.Mode.QUORUM_AVAILABLE, 0));
 
+    final Property property;
     final Clock clock;
     /** Whether servers are stopped and drained, and only the commits of a primary that leaves must be kept. */
     final boolean leaves;
@@ -39,15 +40,16 @@ final class Machine {
     private final List<ListedNode> listed = new ArrayList<>();
 
     Machine(int nodes, Property property) {
-        this(nodes, property.clock, property.sync, property == Property.LEAVING);
+        this(nodes, property.clock, property.sync, property);
     }
 
     Machine(int nodes, Clock clock, SyncWish sync) {
-        this(nodes, clock, sync, false);
+        this(nodes, clock, sync, Property.DURABILITY);
     }
 
-    private Machine(int nodes, Clock clock, SyncWish sync, boolean leaves) {
-        this.leaves = leaves;
+    private Machine(int nodes, Clock clock, SyncWish sync, Property property) {
+        this.property = property;
+        leaves = property == Property.LEAVING;
         this.clock = clock;
         this.sync = sync;
         steps = new Steps(clock);
@@ -71,9 +73,12 @@ final class Machine {
 
     /**
      * While an operator wants no quorum for a time, nothing is promised; a search without one sees what it would cost.
+     * A synchronous mode binds a primary once a majority has answered all that it asked, whatever that was.
      */
-    boolean promises(Server server) {
-        return sync.equals(SyncWish.OFF) || server.sync().demanded();
+    boolean promises(Member primary) {
+        if (sync.equals(SyncWish.OFF) || primary.postgres().sync().demanded()) return true;
+        if (!primary.isRunning() || primary.state().settings().sync().equals(SyncWish.OFF)) return false;
+        return primary.state().raft().commitIndex() == primary.state().raft().lastPosition().index();
     }
 
     Settings settings(int index, boolean beforeStart) {

@@ -226,6 +226,10 @@ final class Moves {
                 && member.state().leaving() instanceof Staying) {
             deviation(Kind.REQUEST, index);
             if (machine.clock == Clock.SHARED) deviation(Kind.SHORTEN, index);
+            boolean removes = machine.clock == Clock.NONE && !machine.leaves && member.state().requests().isEmpty();
+            for (int other = 0; removes && other < cluster.size(); other++) {
+                if (other != index) add(new Choice(Kind.REMOVE, index, other), true);
+            }
             for (int wish = 0; wish < Machine.WISHES.size(); wish++) {
                 boolean another = !member.state().settings().sync().equals(Machine.WISHES.get(wish));
                 if (another && bounds.writes() > 0) add(new Choice(Kind.CONFIGURE, index, wish), true);

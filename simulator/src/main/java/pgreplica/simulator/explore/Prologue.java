@@ -1,9 +1,9 @@
 package pgreplica.simulator.explore;
 
-import java.util.ArrayList;
-import java.util.List;
+import java.util.function.Predicate;
+import pgreplica.node.message.SyncWish;
 
-/** How a search begins: a cluster that founded itself, without a fault, and is well. */
+/** How a search begins: with a cluster that founded itself without a fault, as far as its property wants. */
 final class Prologue {
     private static final int MOST_CHOICES = 100_000;
 
@@ -18,27 +18,36 @@ final class Prologue {
 
     private Prologue() {}
 
-    /** @return the choices that lead from {@link Machine#unfounded} to a cluster that is well */
-    static List<Choice> of(Machine machine) {
-        var choices = new ArrayList<Choice>();
+    static Cluster of(Machine machine) {
         var cluster = machine.unfounded();
-        for (int i = 0; i < machine.nodes(); i++) {
-            var boot = Choice.of(Choice.Kind.BOOT, i);
-            choices.add(boot);
-            cluster = machine.draft(cluster).take(boot).done();
-        }
+        for (int i = 0; i < machine.nodes(); i++) cluster = take(machine, cluster, Choice.of(Choice.Kind.BOOT, i));
+        if (machine.property == Property.BIRTH) return until(machine, cluster, Prologue::hasPrimary);
+        cluster = until(machine, cluster, Prologue::isWell);
+        if (machine.property != Property.TURNING_ON) return cluster;
+        var off = new Choice(Choice.Kind.CONFIGURE, 0, Machine.WISHES.indexOf(SyncWish.OFF));
+        return until(machine, take(machine, cluster, off), Prologue::isWell);
+    }
+
+    private static Cluster until(Machine machine, Cluster first, Predicate<Cluster> reached) {
+        var cluster = first;
         int turn = 0;
-        while (!isWell(cluster)) {
-            if (choices.size() > MOST_CHOICES) throw new Broken("P11: the cluster does not get well");
-            var choice = !cluster.isQuiet() ? Choice.of(Choice.Kind.NEXT)
+        for (int choices = 0; !reached.test(cluster); choices++) {
+            if (choices > MOST_CHOICES) throw new Broken("P11: the cluster does not get well");
+            cluster = take(machine, cluster, !cluster.isQuiet() ? Choice.of(Choice.Kind.NEXT)
                     : machine.clock == Clock.SHARED ? Choice.of(Choice.Kind.TIME)
-                            : Choice.of(Choice.Kind.TICK, turn++ % machine.nodes());
-            choices.add(choice);
-            var draft = machine.draft(cluster).take(choice);
-            if (!draft.broken.isEmpty()) throw new Broken(draft.broken);
-            cluster = draft.done();
+                            : Choice.of(Choice.Kind.TICK, turn++ % machine.nodes()));
         }
-        return choices;
+        return cluster;
+    }
+
+    private static Cluster take(Machine machine, Cluster cluster, Choice choice) {
+        var draft = machine.draft(cluster).take(choice);
+        if (!draft.broken.isEmpty()) throw new Broken(draft.broken);
+        return draft.done();
+    }
+
+    private static boolean hasPrimary(Cluster cluster) {
+        return cluster.members().stream().anyMatch(member -> member.postgres().isPrimary());
     }
 
     /** One node is open, every other one streams from it and has all it has, and nothing is under way. */

@@ -11,6 +11,12 @@ enum Property {
     /** P3: no acknowledged commit is lost. It hangs on no clock, so there is none, and no lease ever ends. */
     DURABILITY(Clock.NONE, new SyncWish(SyncWish.Mode.QUORUM, 0), 1),
 
+    /** P3, from the moment at which the first primary is promoted. It may commit before a standby has caught up. */
+    BIRTH(Clock.NONE, new SyncWish(SyncWish.Mode.QUORUM_AVAILABLE, 0), 1),
+
+    /** P3, in a cluster whose primary has been told to be asynchronous, and may be told otherwise. */
+    TURNING_ON(Clock.NONE, new SyncWish(SyncWish.Mode.QUORUM, 0), 1),
+
     /** P16: with asynchronous replication, no commit of a primary that is stopped or hands over is lost. */
     LEAVING(Clock.NONE, SyncWish.OFF, 1);
 

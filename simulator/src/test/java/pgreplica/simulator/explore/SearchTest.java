@@ -25,7 +25,7 @@ class SearchTest {
     @EnumSource(Property.class)
     void oneDeviationBreaksNothing(Property property) {
         var machine = new Machine(3, property);
-        var first = ExploreCommand.founded(machine);
+        var first = Prologue.of(machine);
         assertThat(search(machine, first, Plan.anything(1), property.writes)).isEmpty();
     }
 
@@ -35,7 +35,7 @@ class SearchTest {
     @Test
     void aCommitThatNobodyConfirmedIsLost() {
         var machine = new Machine(3, Clock.NONE, SyncWish.OFF);
-        var first = ExploreCommand.founded(machine);
+        var first = Prologue.of(machine);
         var found = search(machine, first, Plan.of(List.of("quietly-isolate:n1")), 1);
         assertThat(found).isPresent();
         assertThat(found.get().broken()).startsWith("P3");
