@@ -84,7 +84,7 @@ type fakeNode struct {
 	questions       int
 	peers           []net.Conn
 	atLogin         func()
-	// "", "silent", "closed", "1.7.0", or the text of an answer.
+	// "", "silent", "closed", "Patroni", or the text of an answer.
 	http string
 	// The node that answers on this node's HTTP port.
 	standIn *fakeNode
@@ -175,11 +175,11 @@ func (n *fakeNode) serveHTTP(peer net.Conn) {
 	switch who := state.standIn; {
 	case state.frozen || state.http == "silent":
 		ignore(peer)
-	case state.http == "" || state.http == "1.7.0":
+	case state.http == "" || state.http == "Patroni":
 		_, _ = io.WriteString(peer, look(who.fake, func() string {
 			if who.primary != who {
 				return "HTTP/1.1 503 Service Unavailable\r\n\r\n{}"
-			} else if state.http == "1.7.0" {
+			} else if state.http == "Patroni" {
 				return "HTTP/1.1 200 OK\r\n\r\n{\"timeline\": 9}"
 			}
 			return fmt.Sprintf("HTTP/1.1 200 OK\r\n\r\n"+`{"timeline": %d, "cluster_id": %q, "postmaster_start_us": %d}`,

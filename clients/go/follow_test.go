@@ -100,7 +100,7 @@ func TestALoginLeavesTheDriverTimeWhenOnlyThePrimarysPortIsClosed(t *testing.T) 
 
 func TestSilenceAndNoiseCloseNothing(t *testing.T) {
 	for _, answer := range []string{
-		"silent", "closed", "1.7.0", "HTTP/1.1 503 \r\n\r\n", "HTTP/1.1 200 OK\r\n\r\n", "HTTP",
+		"silent", "closed", "Patroni", "HTTP/1.1 503 \r\n\r\n", "HTTP/1.1 200 OK\r\n\r\n", "HTTP",
 		"HTTP/1.1 200 OK\r\n\r\n" + strings.Repeat("[", 100_000),
 	} {
 		f := newFake(t)
@@ -156,7 +156,8 @@ func TestAServerThatIsPromotedAnewLosesOnlyItsFormerSessions(t *testing.T) {
 }
 
 func TestWithoutThePortOneWarningSaysWhatIsMissing(t *testing.T) {
-	for http, words := range map[string]string{"silent": "firewall", "closed": "firewall", "1.7.0": "1.8.0 or later"} {
+	causes := map[string]string{"silent": "firewall", "closed": "firewall", "Patroni": "1.8.0 or later"}
+	for http, words := range causes {
 		f := newFake(t)
 		f.promote(1)
 		f.change(func() { f.primary.http = http })

@@ -18,13 +18,13 @@ const alone = (/** @type {string} */ words) =>
 const COMMIT = alone('commit|end');
 const ROLLBACK = alone('rollback|abort');
 
-/** This is no option of the login, because pg_replica 1.6.0 and PgBouncer would refuse that. */
+/** This is no option of the login, because PgBouncer would refuse that. */
 const REPORT_TOKENS = `
     SELECT pg_catalog.to_regprocedure('pg_replica.was_committed(text)')::text AS function,
         pg_catalog.set_config('pg_replica.report_commit_token', 'on', false)
     WHERE pg_catalog.current_setting('pg_replica.report_commit_token', true) IS NOT NULL`;
 const NEEDS =
-    'that needs pg_replica 1.7.0 or later on the server, and in this database ' +
+    'that needs pg_replica 1.8.0 or later on the server, and in this database ' +
     'CREATE EXTENSION pg_replica or ALTER EXTENSION pg_replica UPDATE';
 /** The server reports this in place of a token while a transaction has written nothing. */
 const NOTHING_WRITTEN = 'none';

@@ -19,26 +19,15 @@ generate_prisma_client() {
 # Installs the Java library into an application for Spring Boot with the manual's command, and writes the application's
 # class path to the file $1. A build on another machine has no copy in Maven's local repository, so that is removed.
 install_java_library() (
-    local application=$1-application command version
+    local application=$1-application command
     # shellcheck disable=SC2016 # eval expands it.
     command=$(sed -n 's,^    mvn -f /path/to/pg_replica/,quiet_maven -f "$ROOT"/,p' docs/clients.md)
     rm -rf "$application"
     cp -r clients/spring "$application"
     cd "$application" || return
     eval "${command:?}"
-    # The recipes of pg_replica 1.6.0 and 1.7.0 name these versions.
-    for version in 1.0.0 1.1.0; do
-        sed "/pg-replica-jdbc/{n;s/>.*</>$version</}" pom.xml >former.xml
-        quiet_maven -f former.xml dependency:build-classpath -Dmdep.outputFile=former
-        grep -q /postgresql- former || die "the version $version of the Java library comes without pgjdbc"
-        cp "$(tr : '\n' <former | grep pg-replica-jdbc)" "$version.jar"
-    done
     quiet_maven dependency:purge-local-repository -DmanualInclude=pgreplica:pg-replica-jdbc -DreResolve=false
     quiet_maven dependency:build-classpath -Dmdep.outputFile="$1"
-    for version in 1.0.0 1.1.0; do
-        cmp "$version.jar" "$(tr : '\n' <"$1" | grep pg-replica-jdbc)" ||
-            die "the version $version of the Java library is not the present one"
-    done
 )
 
 # Applications through one sequence of faults: on this machine's server, on 18, and with a planted bug that they must

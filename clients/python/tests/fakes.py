@@ -101,7 +101,7 @@ class Node:
         self.cluster, self.address, self.started = cluster, address, 1_700_000_000_000_000 + next(_numbers)
         self.frozen, self.logins, self.questions, self.cancels, self.sessions = False, 0, 0, 0, set()
         self.http_listen, self.at_login = "*:8008", None
-        # None, "silent", "1.7.0", another node that answers in its place, or the bytes of an answer.
+        # None, "silent", "Patroni", another node that answers in its place, or the bytes of an answer.
         self.http = None
         self.listeners = [_listen(address, self._serve_sql), _listen(address, self._serve_http)]
         self.port, self.http_port = (listener.getsockname()[1] for listener in self.listeners)
@@ -114,7 +114,7 @@ class Node:
         node = self.http if isinstance(self.http, Node) else self
         body = {"timeline": node.cluster.timeline}
         status = "200 OK" if node.cluster.primary is node else "503 Service Unavailable"
-        if status == "200 OK" and self.http != "1.7.0":
+        if status == "200 OK" and self.http != "Patroni":
             body |= {"cluster_id": node.cluster.id, "postmaster_start_us": node.started}
         usual = f"HTTP/1.1 {status}\r\n\r\n{json.dumps(body)}\n".encode()
         peer.sendall(self.http if isinstance(self.http, bytes) else usual)

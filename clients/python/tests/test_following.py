@@ -141,7 +141,7 @@ def test_a_server_that_is_promoted_anew_loses_only_its_former_sessions(cluster, 
     [
         (b"", "", "http_listen is not set"),
         ("silent", "*:8009", 'check http_port and the firewall (pg_replica.http_listen is "*:8009")'),
-        ("1.7.0", "*:8008", "1.8.0 or later"),
+        ("Patroni", "*:8008", "1.8.0 or later"),
     ],
 )
 def test_without_the_port_one_warning_says_what_is_missing(cluster, driver, warnings, monkeypatch, http, listen, words):

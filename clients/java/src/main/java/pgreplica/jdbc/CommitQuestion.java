@@ -9,7 +9,7 @@ import org.postgresql.Driver;
 
 /** Asks the primary whether a transaction was committed. It logs in anew, since the application's pool may be full. */
 final class CommitQuestion {
-    static final String NEEDS = "that needs pg_replica 1.7.0 or later on the server, and in this database "
+    static final String NEEDS = "that needs pg_replica 1.8.0 or later on the server, and in this database "
             + "CREATE EXTENSION pg_replica or ALTER EXTENSION pg_replica UPDATE";
     /** The server answers within 4 s, unless its own commit waits. */
     private static final String OPTIONS = "ApplicationName=pg-replica-jdbc&socketTimeout=5&readOnly=false";

@@ -18,7 +18,7 @@ import org.postgresql.core.BaseConnection;
  * {@code resolveTimeout}, by default 30. Nothing is repeated, and the connection stays closed.
  */
 public final class ResolvingDriver extends Driver {
-    /** This is no option of the login, because pg_replica 1.6.0 and PgBouncer would refuse that. */
+    /** This is no option of the login, because PgBouncer would refuse that. */
     private static final String REPORT_TOKENS = "SELECT pg_catalog.to_regprocedure('pg_replica.was_committed(text)'), "
             + "pg_catalog.set_config('pg_replica.report_commit_token', 'on', false) "
             + "WHERE pg_catalog.current_setting('pg_replica.report_commit_token', true) IS NOT NULL";
