@@ -30,7 +30,8 @@ image_under_kubernetes() {
     fi
     need_promtool
     tools/servers "$SERVERS" 17-libc || true
-    PATH=$PATH:${PROMTOOL%/*} packaging/test/containers/kubernetes "$BUILD/image" "$SERVERS/kubernetes/bin" "$@"
+    PGREPLICA_FORMER=${PGREPLICA_FORMER:-$BUILD/former/$FORMER_RELEASE/build} PATH=$PATH:${PROMTOOL%/*} \
+        packaging/test/containers/kubernetes "$BUILD/image" "$SERVERS/kubernetes/bin" "$@"
 }
 
 # $@: compose or kubernetes, and stories of that test. Without any: all of both.

@@ -8,10 +8,7 @@ inventory AS (
         coalesce(replace(substring(item ->> 'value' FROM '^''(.*)''$'), '''''', ''''), item ->> 'value') AS value
     FROM json_array_elements(%(settings)s) WITH ORDINALITY items (item, number)
     -- An absent node may lack the certificate that new options demand.
-    WHERE (%(all_answer)s OR item ->> 'key' <> 'pg_replica.conninfo_options')
-        -- A node that still runs a release before 1.7.0 would refuse this setting.
-        AND (item ->> 'key' <> 'pg_replica.raft_tls'
-            OR (SELECT count(*) <> 1 FROM pg_settings WHERE name IN ('pg_replica.nodes', 'pg_replica.raft_tls')))
+    WHERE %(all_answer)s OR item ->> 'key' <> 'pg_replica.conninfo_options'
     ORDER BY name, item ->> 'value' IS NULL, number DESC),
 next AS (
     SELECT max(value) FILTER (WHERE name = 'ssl_cert_file') AS certificate,
