@@ -210,6 +210,10 @@ final class StateCodec {
         Words.writeTimeline(out, peer.history().ahead());
         out.optional(peer.history().differsIn(), Words::writeVoter);
         out.bool(peer.history().reusesNumber());
+        out.optional(peer.refusal(), (to, refusal) -> {
+            to.str(refusal.release());
+            to.i64(refusal.atMillis());
+        });
     }
 
     private static void writeLeadership(ByteWriter out, Leadership leadership) {

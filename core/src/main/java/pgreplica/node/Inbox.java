@@ -2,6 +2,7 @@ package pgreplica.node;
 
 import java.util.Optional;
 import pgreplica.base.NodeId;
+import pgreplica.base.Releases;
 import pgreplica.base.VoterId;
 import pgreplica.cluster.Lineage;
 import pgreplica.node.consensus.Consensus;
@@ -22,8 +23,9 @@ import pgreplica.node.membership.Adoption;
 import pgreplica.node.membership.NodeList;
 import pgreplica.node.membership.SetBack;
 import pgreplica.node.message.Envelope;
-import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.PeerMessage;
+import pgreplica.node.report.Gossip;
 import pgreplica.node.server.LastCommit;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.server.SlotsOfOthers;
@@ -41,9 +43,28 @@ final class Inbox {
         // The host has authenticated the name in "from"; the envelope, which adds the voter number, must agree.
         if (!envelope.from().node().equals(from) || from.equals(turn.self())) return;
         if (envelope.message() instanceof PeerMessage.Status(var status)) NodeList.learn(turn, envelope, status);
-        if (turn.settings.listedNode(from).isEmpty()) return;
+        if (turn.settings.listedNode(from).isEmpty() || isRefused(turn, from, envelope.message())) return;
         if (Lineage.isGivenUpFor(turn.clusterId(), envelope.clusterId())) Adoption.giveWay(turn, envelope);
         if (isOfAnybody(envelope.message()) || Membership.isOfMyCluster(turn, envelope)) passOn(turn, from, envelope);
+    }
+
+    /** What a node tells another one once, when the two begin to talk. */
+    static void greet(Turn turn, NodeId node) {
+        WalComparison.forget(turn, node);
+        SetBack.tell(turn, node);
+        LastCommit.tell(turn, node);
+        Gossip.tellStatus(turn, node);
+        PendingRestarts.tell(turn, node);
+        Overloads.tell(turn, node);
+        Consensus.feed(turn, new Input.Reached(node));
+    }
+
+    /** A status names the sender's release. Every release sends one on a new connection, before it votes or orders. */
+    private static boolean isRefused(Turn turn, NodeId from, PeerMessage message) {
+        if (!(message instanceof PeerMessage.Status(var status))) return turn.peer(from).refusal().isPresent();
+        boolean tooOld = Releases.isTooOld(status.version());
+        if (tooOld) Peers.refuse(turn, from, status.version());
+        return tooOld;
     }
 
     /** These messages are also sent before there is a cluster; they decide nothing here. */
@@ -103,7 +124,9 @@ final class Inbox {
     private static void status(Turn turn, Envelope envelope, NodeStatus status) {
         var node = envelope.from().node();
         var before = turn.peer(node).status();
+        boolean wasRefused = turn.peer(node).refusal().isPresent();
         Peers.heard(turn, envelope, status);
+        if (wasRefused && turn.peer(node).connected()) greet(turn, node);
         if (before.isPresent()) Consensus.noteCrashOfLeader(turn, node, before.get(), status);
         if (before.isPresent() && status.replayed().isAfter(before.get().replayed()))
             RollingRestart.hasReplayed(turn, node);

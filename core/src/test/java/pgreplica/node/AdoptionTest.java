@@ -16,15 +16,13 @@ import pgreplica.node.message.Envelope;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.Request;
-import pgreplica.node.message.Settings;
-import pgreplica.node.message.StoredFiles;
 
 /** {@code adopt()}: data that was restored or copied becomes the cluster's (B23). */
 class AdoptionTest {
     private static final NodeId N1 = new NodeId("n1");
     private static final NodeId N3 = new NodeId("n3");
     private static final Lsn TARGET = new Lsn(0x1000000);
-    private static final Observation.Flags RESTORED = new Observation.Flags(false, false, false, false, false, false,
+    static final Observation.Flags RESTORED = new Observation.Flags(false, false, false, false, false, false,
             false, false, true);
 
     private SmallCluster cluster;
@@ -164,18 +162,6 @@ class AdoptionTest {
             assertThat(cluster.member("n1").upstream).contains(N3);
         }
         assertThat(cluster.member("n1").identity.clusterId()).contains("+..+");
-
-        restore();
-        var had = cluster.member("n2").state;
-        var its = had.settings();
-        var older = new Settings(its.self(), its.listed(), 1000, 100, 5000, -1, 0, its.sync(), false, "1.3.0",
-                its.collation(), false, 0);
-        cluster.member("n2").state = Node.start(older,
-                new StoredFiles(Optional.of(had.raft().self()), had.raft().ballot(), had.raft().log(), had.instance()),
-                1, cluster.now).state();
-        cluster.start("n2");
-        cluster.run(5000);
-        assertThat(dryRun().text()).contains("n2 runs another release of pg_replica");
     }
 
     @Test

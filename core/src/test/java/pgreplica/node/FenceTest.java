@@ -9,7 +9,6 @@ import pgreplica.base.NodeId;
 import pgreplica.node.consensus.Lease;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
-import pgreplica.node.message.Settings;
 import pgreplica.node.message.SyncWish;
 import pgreplica.node.state.Turn;
 
@@ -122,22 +121,6 @@ class FenceTest {
         cluster.run(60);
         assertThat(cluster.open()).contains(N1);
         assertThat(refusals(cluster, "n1")).isEmpty();
-    }
-
-    static Settings ofRelease(String version, Settings had) {
-        return new Settings(had.self(), had.listed(), had.electionTimeoutMillis(), had.priority(),
-                had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.lastPrimaryWaitMillis(), had.sync(),
-                had.witness(), version,
-                had.collation(), had.beforeStart(), had.wallClockOffsetMillis());
-    }
-
-    @Test
-    void theLeaseStaysLongDuringAnUpgrade() {
-        var cluster = SmallCluster.founded(3);
-        cluster.inside("n3", turn -> turn.settings = ofRelease("1.1.0", turn.settings));
-        cluster.run(2000);
-        commit(cluster, 1000);
-        assertThat(cluster.member("n1").lease - cluster.now).isGreaterThan(400);
     }
 
     @Test

@@ -291,22 +291,6 @@ class FoundingTest {
         assertThat(cluster.last("n3", Action.Restart.class)).isPresent();
     }
 
-    /** P8: that release obeys an order to clone, so the primary must not give one. */
-    @Test
-    void aStandbyOfRelease130IsClonedFromAnotherSystemOnlyWithDiscard() {
-        used("n1", 9001, 1, 0x2000000);
-        for (var name : List.of("n2", "n3")) {
-            used(name, 9000, 1, 0x3000000);
-            cluster.member(name).pristine = true;
-            cluster.inside(name, turn -> turn.settings = FenceTest.ofRelease("1.3.0", turn.settings));
-        }
-        cluster.member("n2").keepsData = true;
-        foundedWith("n1");
-        assertThat(cluster.last("n2", Action.Restart.class)).isEmpty();
-        assertThat(cluster.member("n2").state.server().hold()).contains("call join() on it with discard => true");
-        assertThat(cluster.last("n3", Action.Restart.class)).isPresent();
-    }
-
     /** P8: the summary of its WAL is from before the second join(), so it still says that the data may go. */
     @Test
     void aStandbyWhoseDiscardWasTakenBackIsNotCloned() {

@@ -114,25 +114,6 @@ class LossLimitsTest {
     }
 
     @Test
-    void aWitnessOfAnOlderReleaseIsNotReliedOn() {
-        cluster.inside("n3", turn -> turn.settings = FenceTest.ofRelease("1.4.0", turn.settings));
-        withWitness("n3", LAG - 1);
-        losePrimaryAfterLag(1000);
-        primaryAfter(6000, "none");
-    }
-
-    /** Such a witness hands over only after its own wait, or when an operator has ended that with allow_loss. */
-    @Test
-    void theWaitOfAnOlderWitnessIsNotRepeated() {
-        cluster.inside("n3", turn -> turn.settings = FenceTest.ofRelease("1.4.0", turn.settings));
-        withWitness("n3", -1);
-        cluster.kill("n1");
-        cluster.start("n2");
-        cluster.start("n3");
-        primaryAfter(6000, "n2");
-    }
-
-    @Test
     void aStandbyWithoutALimitDoesNotLiftThatOfItsSuccessor() {
         start("n3", LAG - 1);
         losePrimaryAfterLag(1000);

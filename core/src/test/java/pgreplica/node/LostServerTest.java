@@ -51,15 +51,6 @@ class LostServerTest {
     }
 
     @Test
-    void aServerOfAnOlderReleaseThatRestartsInPlaceIsWaitedFor() {
-        cluster.inside("n1", turn -> turn.settings = FenceTest.ofRelease("1.1.0", turn.settings));
-        cluster.run(1000);
-        assertThat(isGoneAfter(0)).as("its connection ended").isFalse();
-        assertThat(isGoneAfter(Consensus.RESTARTED_WITHIN_MILLIS - 1)).isFalse();
-        assertThat(isGoneAfter(Consensus.RESTARTED_WITHIN_MILLIS)).isTrue();
-    }
-
-    @Test
     void theElectionOfAnotherIsHurriedOnce() {
         assertThat(isGoneAfter(Consensus.RESTARTED_WITHIN_MILLIS)).isTrue();
         var hurried = cluster.member("n2").state.raft();

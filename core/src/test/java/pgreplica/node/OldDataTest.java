@@ -9,7 +9,6 @@ import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
-import pgreplica.cluster.ClusterState;
 import pgreplica.cluster.RequiredWal;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.Observation;
@@ -107,15 +106,6 @@ class OldDataTest {
     }
 
     @Test
-    void aWitnessThatLeadsAnOlderStandbySaysWhy() {
-        cluster.inside("n2", turn -> turn.settings = FenceTest.ofRelease("1.4.0", turn.settings));
-        cluster.inside("n3", turn -> turn.settings = SmallCluster.asWitness(turn.settings));
-        cluster.loses = (from, sent) -> from.equals(N2) && SmallCluster.isCandidacy(sent);
-        loseThePrimaryLongAfterItsStreams();
-        assertThat(whyNoPrimary("n2")).contains("the leader n3 says: rule 95", "n2 has less");
-    }
-
-    @Test
     void aPrimaryThatHasLostTheEndInACrashGoesOn() {
         loseThePrimaryLongAfterItsStreams();
         cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() - 100);
@@ -168,29 +158,6 @@ class OldDataTest {
         cluster.give("n1", request(7, "switchover", "n3", "allow_loss"));
         cluster.run(4000);
         assertThat(cluster.open()).contains(N3);
-    }
-
-    @Test
-    void nothingIsNotedWhileANodeCannotReadIt() {
-        cluster.inside("n3", turn -> turn.settings = FenceTest.ofRelease("1.2.0", turn.settings));
-        cluster.run(1000);
-        stall(true, "n2");
-        write(5000, 10_000);
-        assertThat(required()).isEmpty();
-    }
-
-    @Test
-    void aNodeThatGoesBackToTheFormerReleaseGetsALogThatItCanRead() {
-        stall(true, "n3");
-        write(5000, 6000);
-        assertThat(required()).isPresent();
-        cluster.inside("n3", turn -> turn.settings = FenceTest.ofRelease("1.2.0", turn.settings));
-        cluster.run(2000);
-        for (var member : cluster.members.values()) {
-            var log = member.state.raft().log();
-            assertThat(((ClusterState) log.base().snapshot()).required()).isEmpty();
-            assertThat(log.entries().toString()).doesNotContain("RequireWal");
-        }
     }
 
     /** The standbys lag by a moment when the power fails, and only they boot. */

@@ -64,18 +64,15 @@ class PlannedHandoverTest {
         cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + 1000);
     }
 
-    @ParameterizedTest
-    @ValueSource(strings = {"1.4.0", "1.5.0"})
-    void loginsWaitOnlyOnTheTargetAndOnlyOnceThePrimaryShutsDown(String release) {
-        cluster.inside("n3", turn -> turn.settings = FenceTest.ofRelease(release, turn.settings));
-        cluster.run(1000);
+    @Test
+    void loginsWaitOnlyOnTheTargetAndOnlyOnceThePrimaryShutsDown() {
         begin("switchover");
         cluster.run(500);
         assertThat(cluster.last("n3", Action.HoldLogins.class)).isEmpty();
         drained();
         cluster.run(500);
         assertThat(cluster.open()).contains(new NodeId("n3"));
-        assertThat(cluster.last("n3", Action.HoldLogins.class).isPresent()).isEqualTo(release.equals("1.5.0"));
+        assertThat(cluster.last("n3", Action.HoldLogins.class)).isPresent();
         assertThat(cluster.last("n2", Action.HoldLogins.class)).isEmpty();
     }
 

@@ -541,6 +541,17 @@ final class SmallCluster {
         restart(member, Action.Restart.of(true, "started"));
     }
 
+    /** The node's server starts again with this release of pg_replica. */
+    void install(String name, String release) {
+        inside(name, turn -> {
+            var had = turn.settings;
+            turn.settings = new Settings(had.self(), had.listed(), had.electionTimeoutMillis(), had.priority(),
+                    had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.lastPrimaryWaitMillis(), had.sync(),
+                    had.witness(), release, had.collation(), had.beforeStart(), had.wallClockOffsetMillis());
+        });
+        start(name);
+    }
+
     Optional<NodeId> open() {
         Optional<NodeId> found = Optional.empty();
         for (var entry : members.entrySet()) {

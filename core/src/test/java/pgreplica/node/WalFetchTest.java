@@ -242,13 +242,4 @@ class WalFetchTest {
         assertThat(cluster.member("n2").upstream).isEmpty();
         assertThat(cluster.log).anyMatch(line -> line.contains("data loss: at least 1000 bytes"));
     }
-
-    @Test
-    void aStandbyOfAnOlderReleaseIsNotAsked() {
-        start(3, Mode.OFF, "n2");
-        cluster.inside("n3", turn -> turn.settings = FenceTest.ofRelease("1.4.0", turn.settings));
-        losePrimary(1000, "n2");
-        primaryAfter(3000, "n2");
-        assertThat(cluster.log).noneMatch(line -> line.contains("fetching WAL"));
-    }
 }

@@ -20,8 +20,6 @@ final class Load {
     boolean refusesLogins;
     /** Nobody reaches the PostgreSQL port. */
     boolean isUnreachable;
-    /** The ports are closed for less time than {@link Network} reports for a server that is gone. */
-    boolean listensAgainSoon;
     /** How much longer than usual the server needs to recover at its start. */
     long recoveryMillis;
     /** Up to where readers of failover slots may go, however few nodes have that WAL. */

@@ -216,8 +216,7 @@ final class Network {
     private void lose(Host host, Host other, boolean gone) {
         connected[host.index][other.index] = false;
         unreachableSince[host.index][other.index] = 0;
-        long refusedMillis = gone && !other.load.listensAgainSoon ? REFUSED_MILLIS : 0;
-        host.give(new HostEvent.Plain(new Event.PeerLost(other.id, refusedMillis)));
+        host.give(new HostEvent.Plain(new Event.PeerLost(other.id, gone ? REFUSED_MILLIS : 0)));
     }
 
     private void connect(Host host, Host other) {

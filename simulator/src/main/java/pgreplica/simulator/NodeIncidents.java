@@ -4,13 +4,12 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
-import pgreplica.node.message.Event;
 import pgreplica.node.message.SyncWish;
 import pgreplica.simulator.Incident.Hindrance;
 
 /**
- * Draws an {@link Incident} in which one node differs from the others: in its logins, libraries, release, stream or
- * commits. Or a probe fails on all nodes. The libraries and the release stay as they are afterwards, so this is the
+ * Draws an {@link Incident} in which one node differs from the others: in its logins, libraries, stream or
+ * commits. Or a probe fails on all nodes. The libraries stay as they are afterwards, so this is the
  * last incident of a {@link Site}.
  */
 final class NodeIncidents {
@@ -32,10 +31,7 @@ final class NodeIncidents {
         var possible = new ArrayList<Runnable>();
         if (world.sync.mode() == SyncWish.Mode.QUORUM)
             possible.add(standbys.size() > 1 ? this::failOverBesideRefusedLogins : this::restartWithUnconfirmedCommits);
-        if (world.sync.mode() == SyncWish.Mode.OFF) {
-            possible.add(this::crashWithClosedPorts);
-            if (standbys.size() > 1) possible.add(this::returnBesideOtherLibraries);
-        }
+        if (world.sync.mode() == SyncWish.Mode.OFF && standbys.size() > 1) possible.add(this::returnBesideOtherLibraries);
         possible.add(this::failOverWhileAllProbesFail);
         possible.add(this::closeThePrimarysPort);
         if (standbys.size() > 1 && new Dice(world.seed, "ill health").chance(0.15)) ailBesideAStalledStandby();
@@ -84,24 +80,6 @@ final class NodeIncidents {
         if (world.runUntil(10_000,
                 () -> primary.postgres.sync.allowsReads && !primary.postgres.wal().isPrefixOf(standby.postgres.wal())))
             throw new Promises.Broken("P3: " + primary.id + " shows commits that no standby has");
-    }
-
-    /** The primary reports release 1.1.0, and like that release refuses connections for a moment after a crash. */
-    private void crashWithClosedPorts() {
-        primary.release = "1.1.0";
-        primary.postgres.killWorker();
-        incident.pass(9000); // The restart of the worker is no excuse any more.
-        standbys.forEach(host -> incident.hinder(host, Hindrance.STALLED));
-        incident.pass(300);
-        long closedMillis = dice.between(100, 300);
-        primary.load.listensAgainSoon = true;
-        primary.postgres.crash(closedMillis, dice.chance(0.3));
-        incident.relieve();
-        for (long refused = 20; refused < closedMillis; refused += 20) {
-            incident.pass(20);
-            for (var host : incident.others) host.give(new Event.PeerLost(primary.id, refused));
-        }
-        primary.load.listensAgainSoon = false;
     }
 
     private void returnBesideOtherLibraries() {

@@ -1,13 +1,16 @@
 package pgreplica.node.consensus;
 
+import java.util.Optional;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.SyncSet.Member;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation;
+import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.Names;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
+import pgreplica.node.message.Action;
 import pgreplica.node.message.Envelope;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.state.Peer;
@@ -28,6 +31,14 @@ public final class Peers {
     /** The node's appointments were compared with those here. */
     public static void compared(Turn turn, NodeId node, Peer.History history) {
         turn.putPeer(node, turn.peer(node).with(history));
+    }
+
+    /** The node's status names a release that is too old. */
+    public static void refuse(Turn turn, NodeId node, String release) {
+        var before = turn.peer(node);
+        turn.putPeer(node, before.refused(release, turn.now));
+        if (!before.refusedRelease().equals(Optional.of(release)))
+            turn.log(Action.Level.WARNING, Membership.whyUnheard(turn, node));
     }
 
     public static void heard(Turn turn, Envelope envelope, NodeStatus status) {

@@ -151,10 +151,10 @@ public final class OwnStatus {
         String here = reason(turn, false);
         if (turn.settings.isFounder()) return here;
         var founder = turn.settings.listed().getFirst().node();
-        String oneWay = Membership.oneWay(turn, founder);
-        String there = oneWay.isEmpty()
+        String unheard = Membership.whyUnheard(turn, founder);
+        String there = unheard.isEmpty()
                 ? turn.peer(founder).status().map(NodeStatus::reason).orElse("it was not heard yet")
-                : oneWay;
+                : unheard;
         return there.isEmpty() ? here : here + "; " + founder + ", which founds the cluster: " + there;
     }
 

@@ -73,9 +73,9 @@ final class ClusterFounding {
             if (listed.node().equals(turn.self())) continue;
             var peer = turn.peer(listed.node());
             if (!peer.isFresh(turn.now, turn.settings.electionTimeoutMillis() * 2L)) {
-                String oneWay = Membership.oneWay(turn, listed.node());
+                String unheard = Membership.whyUnheard(turn, listed.node());
                 return Optional.of("founding waits for node " + listed.node() + " (" + listed.address() + "): "
-                        + (oneWay.isEmpty() ? "not reachable" : oneWay));
+                        + (unheard.isEmpty() ? "not reachable" : unheard));
             }
             if (!peer.clusterId().isEmpty()) {
                 return Optional.of("node " + listed.node() + " belongs to cluster " + peer.clusterId()

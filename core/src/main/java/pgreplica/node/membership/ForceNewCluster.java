@@ -84,7 +84,8 @@ public final class ForceNewCluster {
 
     static boolean isSilent(Turn turn, NodeId node) {
         var peer = turn.peer(node);
-        boolean heardLately = turn.now - peer.heardAtMillis() < turn.settings.electionTimeoutMillis() * 5L;
+        long heardAtMillis = peer.refusal().isPresent() ? peer.refusal().get().atMillis() : peer.heardAtMillis();
+        boolean heardLately = turn.now - heardAtMillis < turn.settings.electionTimeoutMillis() * 5L;
         return !(peer.connected() || heardLately);
     }
 

@@ -29,7 +29,17 @@ public final class Checks {
         if (Primary.servesHere(turn)) walForSlots(turn).ifPresent(rows::add);
         Zones.row(turn).ifPresent(rows::add);
         slowClones(turn).ifPresent(rows::add);
+        refusedNodes(turn).ifPresent(rows::add);
         return List.copyOf(rows);
+    }
+
+    private static Optional<List<String>> refusedNodes(Turn turn) {
+        var refusals = new ArrayList<String>();
+        for (var listed : turn.settings.listed()) Membership.refusal(turn, listed.node()).ifPresent(refusals::add);
+        return refusals.isEmpty() ? Optional.empty()
+                : Optional.of(row("releases", turn.settings.version(), Texts.list(refusals),
+                        "Stop " + Membership.upgradeOfRefused(turn)
+                                + ". See \"Upgrades of pg_replica\" in upgrades.md."));
     }
 
     private static List<String> removed(Turn turn) {

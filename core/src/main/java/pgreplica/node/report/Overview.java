@@ -80,7 +80,7 @@ final class Overview {
 
     private static String silence(Turn turn, NodeId node, String reason) {
         var peer = turn.peer(node);
-        if (peer.status().isEmpty() || !Membership.oneWay(turn, node).isEmpty()) return reason;
+        if (peer.status().isEmpty() || !Membership.whyUnheard(turn, node).isEmpty()) return reason;
         long seconds = Division.quotient(turn.now - peer.heardAtMillis(), 1000);
         if (seconds == 0) return "its connection has just ended";
         long minutes = Division.quotient(seconds, 60);

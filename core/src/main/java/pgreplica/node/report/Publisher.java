@@ -118,9 +118,9 @@ public final class Publisher {
                 continue;
             }
             var peer = turn.peer(node);
-            if (peer.status().isEmpty()) {
-                rows.add(List.of(node.name(), "", "unreachable", listed.address(), "", "", "", "", "", "", "", voter,
-                        "", silence(turn, node)));
+            if (peer.status().isEmpty() || peer.refusal().isPresent()) {
+                rows.add(List.of(node.name(), "", "unreachable", listed.address(), "", "", "", "", "", "",
+                        peer.refusedRelease().orElse(""), voter, "", silence(turn, node)));
             } else {
                 rows.add(member(turn, listed, peer.status().get(), voter, lagSeconds(turn, peer)));
             }
@@ -212,8 +212,8 @@ public final class Publisher {
     /** The reason to show for a node that does not answer. */
     private static String silence(Turn turn, NodeId node) {
         var peer = turn.peer(node);
-        String oneWay = Membership.oneWay(turn, node);
-        if (!oneWay.isEmpty()) return oneWay;
+        String unheard = Membership.whyUnheard(turn, node);
+        if (!unheard.isEmpty()) return unheard;
         if (peer.status().isEmpty()) return "it was not seen since this node started";
         String last = peer.status().get().reason();
         long millis = turn.now - peer.heardAtMillis();

@@ -258,7 +258,9 @@ public final class Turn {
         sendTo(new VoterId(to, number), message);
     }
 
+    /** A node that is refused hears nothing, so that it takes this one for down, and counts on it for nothing. */
     public void sendTo(VoterId to, PeerMessage message) {
+        if (peer(to.node()).refusal().isPresent()) return;
         act(new Action.Send(to.node(), new Envelope(clusterId(), raft.self(), to, withoutSecrets(message))));
     }
 

@@ -1,0 +1,44 @@
+package pgreplica.base;
+
+import java.util.List;
+
+/** The order of pg_replica's releases. */
+public final class Releases {
+    /** Oldest first, up to the last one that any code asks for. A release that is not listed is later than these. */
+    private static final List<String> KNOWN = List.of("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0", "1.6.0");
+
+    /** The oldest release whose nodes this one works with. */
+    public static final String OLDEST_PEER = "1.8.0";
+
+    private Releases() {}
+
+    /** A name that does not begin with a number is no release that is known to be old. */
+    public static boolean isTooOld(String release) {
+        int rank = rank(release);
+        return rank > 0 && rank < rank(OLDEST_PEER);
+    }
+
+    /** The first two numbers as one, so that 1.10 comes after 1.8. */
+    private static int rank(String release) {
+        int major = 0;
+        int number = 0;
+        for (int i = 0; i < release.length(); i++) {
+            char c = release.charAt(i);
+            if (c >= '0' && c <= '9') {
+                number = number * 10 + c - '0';
+            } else if (c == '.' && major == 0) {
+                major = number;
+                number = 0;
+            } else {
+                break;
+            }
+        }
+        return major * 1000 + number;
+    }
+
+    public static boolean isBefore(String release, String known) {
+        Invariant.check(KNOWN.contains(known), "a release is compared with one that is listed");
+        int place = KNOWN.indexOf(release);
+        return place >= 0 && place < KNOWN.indexOf(known);
+    }
+}
