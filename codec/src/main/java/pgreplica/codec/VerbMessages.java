@@ -14,7 +14,7 @@ import pgreplica.node.message.ServerStart;
 import pgreplica.node.message.Slot;
 
 /**
- * The messages that format 1 has no number for. They travel as an operator's request, a verb with words, or as the
+ * The messages that have no number of their own. They travel as an operator's request, a verb with words, or as the
  * reply to one. A release that does not know a verb refuses it, and nobody waits for that refusal.
  */
 final class VerbMessages {

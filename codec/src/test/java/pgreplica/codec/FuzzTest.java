@@ -9,7 +9,6 @@ import org.junit.jupiter.api.Test;
 import pgreplica.base.VoterId;
 import pgreplica.node.message.Envelope;
 import pgreplica.node.message.Event;
-import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
 
 /** No byte sequence does anything but be read or be refused (P12). */
@@ -29,7 +28,7 @@ class FuzzTest {
         var any = new Anything(seed);
         var envelope = new Envelope("cluster", any.of(VoterId.class), any.of(VoterId.class),
                 any.of(PeerMessage.class));
-        readEverything(changed(EnvelopeCodec.encode(envelope, Format.NEWEST), new Random(seed)));
+        readEverything(changed(EnvelopeCodec.encode(envelope), new Random(seed)));
     }
 
     @Property(tries = 5_000)

@@ -7,136 +7,69 @@ import java.io.IOException;
 import java.lang.reflect.RecordComponent;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.FieldSource;
 import org.junit.jupiter.params.provider.MethodSource;
-import pgreplica.base.NodeId;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.Request;
 import pgreplica.node.message.WalFinding;
-import pgreplica.raft.Log;
 import pgreplica.raft.Message;
 import pgreplica.raft.Payload;
 
 /**
  * The formats of a release are read for ever: its files by a node that was upgraded, its messages by nodes that are
- * upgraded before it. CONTRIBUTING.md says what to do when a format changes.
+ * upgraded before it, or that refuse it. CONTRIBUTING.md says what to do when a format changes.
  */
 class GoldenTest {
     private static final Set<String> FILES = Set.of("file-ballot", "file-instance", "file-floor", "file-identity",
             "file-log");
-    static final List<Golden> OF_1_0_0 = Goldens100.all();
-    static final List<Golden> OF_1_1_0 = Goldens110.all();
-    static final List<Golden> OF_1_2_0 = Goldens120.all();
-    static final List<Golden> OF_1_3_0 = Goldens130.all();
-    static final List<Golden> OF_1_4_0 = Goldens140.all();
-    static final List<Golden> OF_1_5_0 = Goldens150.all();
-    static final List<Golden> OF_1_6_0 = Goldens160.all();
+    private static final List<Golden> OF_1_0_0 = Goldens100.all();
+    private static final Map<String, List<Golden>> OF_RELEASE = new TreeMap<>(Map.of("1.0.0", OF_1_0_0,
+            "1.1.0", Goldens110.all(), "1.2.0", Goldens120.all(), "1.3.0", Goldens130.all(),
+            "1.4.0", Goldens140.all(), "1.5.0", Goldens150.all(), "1.6.0", Goldens160.all()));
+    /** These lack fields that a later format has added. */
+    private static final Set<String> OUTGROWN = Set.of("1.0.0 message-status", "1.3.0 message-status",
+            "1.5.0 message-status", "1.0.0 message-order-clone");
 
-    @ParameterizedTest
-    @FieldSource("OF_1_0_0")
-    void isReadAsItWasMeant(Golden golden) throws IOException {
-        assertThat(golden.decoded(golden.kept("1.0.0"))).isEqualTo(golden.meaning());
+    static Stream<Arguments> all() {
+        return OF_RELEASE.entrySet().stream()
+                .flatMap(release -> release.getValue().stream().map(golden -> Arguments.of(release.getKey(), golden)));
     }
 
-    /** Applies to formats that are still the current ones. A change of format takes its goldens out of here. */
-    @ParameterizedTest
-    @FieldSource("OF_1_0_0")
-    void isWrittenAsItWas(Golden golden) throws IOException {
-        assertThat(golden.written()).isEqualTo(golden.kept("1.0.0"));
+    static Stream<Arguments> current() {
+        return all().filter(one -> !OUTGROWN.contains(one.get()[0] + " " + ((Golden) one.get()[1]).name()));
     }
 
     @ParameterizedTest
-    @FieldSource("OF_1_1_0")
-    void goldensOfALaterReleaseAreReadAndWrittenUnchanged(Golden golden) throws IOException {
-        assertThat(golden.decoded(golden.kept("1.1.0"))).isEqualTo(golden.meaning());
-        assertThat(golden.written()).isEqualTo(golden.kept("1.1.0"));
+    @MethodSource("all")
+    void isReadAsItWasMeant(String release, Golden golden) throws IOException {
+        assertThat(golden.decoded(golden.kept(release))).isEqualTo(golden.meaning());
     }
 
+    /** Release 1.8.0 reads what this one writes. Messages and the log name the newest format, whatever they hold. */
     @ParameterizedTest
-    @FieldSource("OF_1_2_0")
-    void verbsAndWordsAreReadAndWrittenUnchanged(Golden golden) throws IOException {
-        assertThat(golden.decoded(golden.kept("1.2.0"))).isEqualTo(golden.meaning());
-        assertThat(golden.written()).isEqualTo(golden.kept("1.2.0"));
-    }
-
-    @ParameterizedTest
-    @FieldSource("OF_1_3_0")
-    void format2IsReadAndWrittenUnchanged(Golden golden) throws IOException {
-        assertThat(golden.decoded(golden.kept("1.3.0"))).isEqualTo(golden.meaning());
-        assertThat(golden.written()).isEqualTo(golden.kept("1.3.0"));
-    }
-
-    @ParameterizedTest
-    @FieldSource("OF_1_4_0")
-    void laterVerbsAreReadAndWrittenUnchanged(Golden golden) throws IOException {
-        assertThat(golden.decoded(golden.kept("1.4.0"))).isEqualTo(golden.meaning());
-        assertThat(golden.written()).isEqualTo(golden.kept("1.4.0"));
-    }
-
-    @ParameterizedTest
-    @FieldSource("OF_1_5_0")
-    void format3IsReadAndWrittenUnchanged(Golden golden) throws IOException {
-        assertThat(golden.decoded(golden.kept("1.5.0"))).isEqualTo(golden.meaning());
-        assertThat(golden.written()).isEqualTo(golden.kept("1.5.0"));
-    }
-
-    @ParameterizedTest
-    @FieldSource("OF_1_6_0")
-    void theMessagesOf160AreReadAndWrittenUnchanged(Golden golden) throws IOException {
-        assertThat(golden.decoded(golden.kept("1.6.0"))).isEqualTo(golden.meaning());
-        assertThat(golden.written()).isEqualTo(golden.kept("1.6.0"));
-    }
-
-    @Test
-    void eachReleaseGetsTheFormatThatItReads() {
-        assertThat(Stream.of("1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0", "1.6.0").map(Format::of))
-                .containsExactly(1, 1, 1, 2, 2, 3, 4);
-    }
-
-    @Test
-    void aNodeOfAnOlderReleaseGetsAStatusWithoutTheNewField() throws IOException {
-        var older = OF_1_0_0.stream().filter(one -> one.name().equals("message-status")).findFirst().orElseThrow();
-        assertThat(EnvelopeCodec.encode(Goldens130.status(), Format.of("1.2.0"))).isEqualTo(older.kept("1.0.0"));
-        assertThat(EnvelopeCodec.encode(Goldens100.envelope(Goldens150.status()), Format.of("1.4.0")))
-                .isEqualTo(older.kept("1.3.0"));
-        var doubtful = Goldens100.envelope(Goldens150.status(PeerMessage.Health.DOUBTFUL));
-        assertThat(EnvelopeCodec.encode(doubtful, Format.of("1.5.0"))).isEqualTo(older.kept("1.5.0"));
-    }
-
-    /** An older release then names the format that it cannot read, and takes the file for no damaged one. */
-    @Test
-    void theLogFileHasFormat2OnlyWhileItNeedsIt() {
-        var directory = StateDirectory.open(new NodeId("n1"), List.of()).directory();
-        var plain = new Log(Goldens130.image(Optional.empty()), List.of());
-        assertThat(formatOf(directory.replaceLog(plain))).isEqualTo(1);
-        assertThat(formatOf(directory.storeEntries(List.of(Goldens130.ENTRY)))).isEqualTo(2);
-        var compacted = new Log(Goldens130.image(Optional.of(Goldens130.REQUIRED)), List.of());
-        assertThat(formatOf(directory.replaceLog(compacted))).isEqualTo(2);
-        assertThat(formatOf(directory.replaceLog(plain))).isEqualTo(1);
-    }
-
-    private static int formatOf(HostAction replacement) {
-        return ((HostAction.StoreReplace) replacement).content()[4];
+    @MethodSource("current")
+    void isWrittenAsItWasButForItsFormat(String release, Golden golden) throws IOException {
+        var bytes = golden.kept(release);
+        if (golden.name().startsWith("file-log")) bytes = withVersion("file-log", bytes, Format.FOURTH);
+        if (golden.name().startsWith("message-")) bytes[0] = Format.FOURTH;
+        assertThat(golden.written()).isEqualTo(bytes);
     }
 
     @Test
     void thereIsOneOfEveryKind() {
         var kinds = new TreeSet<String>();
-        for (var golden : OF_1_0_0) collect(golden.meaning(), kinds);
-        for (var golden : OF_1_1_0) collect(golden.meaning(), kinds);
-        for (var golden : OF_1_2_0) collect(golden.meaning(), kinds);
-        for (var golden : OF_1_3_0) collect(golden.meaning(), kinds);
-        for (var golden : OF_1_4_0) collect(golden.meaning(), kinds);
-        for (var golden : OF_1_5_0) collect(golden.meaning(), kinds);
-        for (var golden : OF_1_6_0) collect(golden.meaning(), kinds);
+        for (var goldens : OF_RELEASE.values()) goldens.forEach(golden -> collect(golden.meaning(), kinds));
         for (var family : List.of(PeerMessage.class, PeerMessage.Directive.class, Message.class, Payload.class,
                 ClusterCommand.class, Request.class, WalFinding.class)) {
             for (var kind : Anything.recordsOf(family)) assertThat(kinds).contains(kind.getName());

@@ -29,7 +29,6 @@ import pgreplica.instance.WalReport;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Collation;
 import pgreplica.node.message.Envelope;
-import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.Directive;
 import pgreplica.node.message.PeerMessage.NodeStatus;
@@ -179,7 +178,7 @@ final class Goldens100 {
 
     static Golden message(String name, PeerMessage message) {
         var envelope = envelope(message);
-        return new Golden("message-" + name, envelope, EnvelopeCodec.encode(envelope, Format.FIRST),
+        return new Golden("message-" + name, envelope, EnvelopeCodec.encode(envelope),
                 EnvelopeCodec::decode);
     }
 

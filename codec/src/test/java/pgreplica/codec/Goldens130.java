@@ -1,5 +1,7 @@
 package pgreplica.codec;
 
+import static pgreplica.codec.Goldens100.message;
+
 import java.util.List;
 import java.util.Optional;
 import pgreplica.base.LogPosition;
@@ -13,8 +15,6 @@ import pgreplica.cluster.ClusterState;
 import pgreplica.cluster.Following;
 import pgreplica.cluster.RequiredWal;
 import pgreplica.instance.CloneMethod;
-import pgreplica.node.message.Envelope;
-import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.Request;
 import pgreplica.raft.Entry;
@@ -38,8 +38,7 @@ final class Goldens130 {
                 List.of(ENTRY, new Entry(new LogPosition(new Term(7), 42), ended)));
         var crowded = withRemovedNames(65);
         return List.of(new Golden("file-log-requires-wal", log, LogFile.whole(log), bytes -> LogFile.read(bytes).log()),
-                new Golden("message-status", status(), EnvelopeCodec.encode(status(), Format.SECOND),
-                        EnvelopeCodec::decode),
+                message("status", new PeerMessage.Status(Goldens100.status(new Timeline(3)))),
                 message("clone-in-place", new PeerMessage.StandbyInstruction(new Term(7),
                         new PeerMessage.Directive.Clone(new NodeId("n2"), new Timeline(3),
                                 new Ancestry(List.of(new Ancestry.Step(new Timeline(3), Optional.empty()))), "asked",
@@ -69,19 +68,9 @@ final class Goldens130 {
         return new Log(new SnapshotImage(image.last(), image.configuration(), cluster), List.of());
     }
 
-    static Golden message(String name, PeerMessage message) {
-        var envelope = Goldens100.envelope(message);
-        return new Golden("message-" + name, envelope, EnvelopeCodec.encode(envelope, Format.SECOND),
-                EnvelopeCodec::decode);
-    }
-
     static SnapshotImage image(Optional<RequiredWal> required) {
         var before = Goldens110.image(Following.NO);
         var cluster = ((ClusterState) before.snapshot()).apply(before.last(), new ClusterCommand.RequireWal(required));
         return new SnapshotImage(before.last(), before.configuration(), cluster);
-    }
-
-    static Envelope status() {
-        return Goldens100.envelope(new PeerMessage.Status(Goldens100.status(new Timeline(3))));
     }
 }

@@ -1,5 +1,7 @@
 package pgreplica.codec;
 
+import static pgreplica.codec.Goldens100.message;
+
 import java.util.List;
 import pgreplica.base.Lsn;
 import pgreplica.base.Timeline;
@@ -10,8 +12,8 @@ final class Goldens140 {
     private Goldens140() {}
 
     static List<Golden> all() {
-        return List.of(Goldens130.message("answers-late", new PeerMessage.AnswersLate(700)),
-                Goldens130.message("commits-end",
+        return List.of(message("answers-late", new PeerMessage.AnswersLate(700)),
+                message("commits-end",
                         new PeerMessage.CommitsEnd(new Timeline(3), new Lsn(0x1_1C00_6190L))));
     }
 }

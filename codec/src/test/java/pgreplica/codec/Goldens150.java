@@ -1,5 +1,7 @@
 package pgreplica.codec;
 
+import static pgreplica.codec.Goldens100.message;
+
 import java.util.List;
 import java.util.Optional;
 import pgreplica.base.FrozenMap;
@@ -7,7 +9,6 @@ import pgreplica.base.NodeId;
 import pgreplica.base.Term;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.ChangeCause;
-import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
 
 /** Format 3, and the verbs that release 1.5.0 added. */
@@ -29,11 +30,5 @@ final class Goldens150 {
         var departure = new PeerMessage.Departure(new Timeline(3), ChangeCause.SWITCHOVER);
         return new PeerMessage.Status(Goldens100.status(new Timeline(3), departure, true,
                 FrozenMap.with(FrozenMap.empty(), new NodeId("n3"), Optional.of("refuses")), health));
-    }
-
-    static Golden message(String name, PeerMessage message) {
-        var envelope = Goldens100.envelope(message);
-        return new Golden("message-" + name, envelope, EnvelopeCodec.encode(envelope, Format.THIRD),
-                EnvelopeCodec::decode);
     }
 }

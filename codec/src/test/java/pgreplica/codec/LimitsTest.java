@@ -37,7 +37,6 @@ import pgreplica.node.membership.Adoption;
 import pgreplica.node.membership.NodeList;
 import pgreplica.node.membership.SetBack;
 import pgreplica.node.message.Action;
-import pgreplica.node.message.Format;
 import pgreplica.node.message.OtherCluster;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.ServerStart;
@@ -188,7 +187,7 @@ class LimitsTest {
 
     private static void arrives(PeerMessage message) throws IOException {
         var envelope = Goldens100.envelope(message);
-        var bytes = EnvelopeCodec.encode(envelope, Format.NEWEST);
+        var bytes = EnvelopeCodec.encode(envelope);
         assertThat(bytes.length).isLessThan(ofHost("peers/frame.h", "PGR_FRAME_PAYLOAD_MAX") - Lineage.LONGEST);
         assertThat(EnvelopeCodec.decode(bytes)).isEqualTo(envelope);
     }

@@ -13,7 +13,6 @@ import pgreplica.instance.InstanceRecord;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Envelope;
 import pgreplica.node.message.Event;
-import pgreplica.node.message.Format;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.raft.Ballot;
 
@@ -25,7 +24,7 @@ class RoundTripTest {
         for (var kind : PeerMessage.class.getPermittedSubclasses()) {
             var envelope = new Envelope("cluster", any.of(VoterId.class), any.of(VoterId.class),
                     any.message(kind));
-            var bytes = EnvelopeCodec.encode(envelope, Format.NEWEST);
+            var bytes = EnvelopeCodec.encode(envelope);
             assertThat(EnvelopeCodec.decode(bytes)).isEqualTo(envelope);
             refusedWhenCut(bytes, EnvelopeCodec::decode);
         }

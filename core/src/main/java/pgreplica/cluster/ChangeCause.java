@@ -8,8 +8,7 @@ import java.util.Optional;
  * too: after a crash, candidates with equal WAL are compared again, and the further WAL of a primary that left for ill
  * health is not counted on.
  *
- * <p>It is stored as a clause of the appointment's reason. Appointments stay in the Raft log for good, so a field of a
- * new format would keep every node from going back to an older release.
+ * <p>It is stored as a clause of the appointment's reason.
  */
 public enum ChangeCause {
     FOUNDING("founding"), PROMOTE_CLUSTER("promote_cluster"), SWITCHOVER("switchover"), STOP("stop"),

@@ -50,6 +50,6 @@ public sealed interface ClusterCommand extends Command {
      */
     record StandAlone(Timeline highest) implements ClusterCommand {}
 
-    /** The WAL that a node needs to be promoted from now on; empty: any will do. Format 2. */
+    /** The WAL that a node needs to be promoted from now on; empty: any will do. */
     record RequireWal(Optional<RequiredWal> required) implements ClusterCommand {}
 }

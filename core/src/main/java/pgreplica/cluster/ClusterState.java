@@ -28,7 +28,7 @@ public record ClusterState(Optional<Founding> founding, boolean foundingComplete
         SortedSet<NodeId> removed, Following following, Optional<RequiredWal> required) implements Snapshot {
     /** A node whose WAL ends on a timeline older than these is cloned: its fork is no longer known. */
     public static final int MAX_APPOINTMENTS = 200;
-    /** Releases before 1.4.0 cannot read a state with more removed names, although they write one. */
+    /** No name is added beyond this. A stored state may have more. */
     public static final int MAX_REMOVED = 64;
 
     public static final ClusterState EMPTY = new ClusterState(Optional.empty(), false, List.of(), SyncSet.NONE, false,

@@ -36,7 +36,7 @@ class LineageTest {
             var next = Lineage.adopter(last, Integer.toHexString(0x10000000 + i));
             var sibling = Lineage.successor(last, "1f");
             assertThat(next).hasSizeLessThanOrEqualTo(Lineage.LONGEST);
-            assertThat(next.startsWith(last)).isEqualTo(i < 46).isNotEqualTo(Lineage.isFull(last));
+            assertThat(next.startsWith(last)).isEqualTo(i < 46);
             assertThat(Lineage.isAdoptedBy(last, next)).isTrue();
             assertThat(Lineage.isAdoptedBy(last, sibling)).isFalse();
             assertThat(Lineage.isGivenUpFor(LOST, next)).isTrue();

@@ -402,7 +402,7 @@ class FoundingTest {
                         + " of the old data directory to the new one, and start it");
     }
 
-    /** P8: a node of an older release cannot show what it has. */
+    /** P8: a node that does not answer has not shown what it has. */
     @Test
     void aNodeThatCannotCompareItsWalKeepsItsData() {
         used("n1", 9000, 1, 0x3000000);
@@ -413,7 +413,7 @@ class FoundingTest {
         cluster.run(15_000);
         assertThat(cluster.open()).isEmpty();
         assertThat(cluster.member("n1").state.server().hold()).contains("more than one node holds data that was in use")
-                .contains("n2 does not answer what WAL it has; see that it runs the same release of pg_replica");
+                .contains("n2 does not answer what WAL it has; see its server log");
     }
 
     @Test

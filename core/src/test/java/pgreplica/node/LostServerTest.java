@@ -52,9 +52,9 @@ class LostServerTest {
 
     @Test
     void theElectionOfAnotherIsHurriedOnce() {
-        assertThat(isGoneAfter(Consensus.RESTARTED_WITHIN_MILLIS)).isTrue();
+        assertThat(isGoneAfter(Consensus.GONE_AFTER_MILLIS)).isTrue();
         var hurried = cluster.member("n2").state.raft();
-        assertThat(isGoneAfter(Consensus.RESTARTED_WITHIN_MILLIS + 20)).isTrue();
+        assertThat(isGoneAfter(Consensus.GONE_AFTER_MILLIS + 20)).isTrue();
         assertThat(cluster.member("n2").state.raft()).isEqualTo(hurried);
     }
 }

@@ -90,18 +90,6 @@ class NodeListTest {
         assertThat(listOf("n1")).doesNotContain("n4");
     }
 
-    /** The older release would not let the new node in, and a majority may need both. */
-    @Test
-    void whileAnOlderReleaseVotesItsSettingsCount() {
-        found();
-        says("n2", clusterId(), "");
-        says("n4", "", "n4=b:1/2");
-        assertThat(listOf("n1")).doesNotContain("n4");
-        says("n2", clusterId(), "n2=127.0.0.1:5432/5532");
-        says("n4", "", "n4=b:1/2");
-        assertThat(known("n4")).contains(new ListedNode(N4, "b", 1, 2));
-    }
-
     @Test
     void aMemberTellsOfOthersAndAStrangerOfItselfOnly() {
         found();

@@ -11,7 +11,7 @@ import pgreplica.node.message.Action;
 import pgreplica.node.report.Checks;
 import pgreplica.node.state.Turn;
 
-/** The list of removed nodes gets no longer than the 64 names that every release reads (P10). */
+/** The list of removed nodes gets no longer than 64 names (P10). */
 class RemovedNamesTest {
     private final SmallCluster cluster = SmallCluster.founded(5);
 

@@ -140,7 +140,7 @@ class SetBackTest {
         assertThirdFollowsAfter(Event.Work.CLONE);
     }
 
-    /** As with nodes of a release that compares no appointments. */
+    /** Before the nodes have compared their appointments. */
     @Test
     void anotherForkIsEnoughToTellTheTimelinesApart() {
         setBackTwo(1);

@@ -92,7 +92,7 @@ final class SmallCluster {
         String writer = "";
         boolean wasPrimary;
         boolean keepsData;
-        /** Behaves like a release that does not answer questions about its WAL. */
+        /** Does not answer questions about its WAL. */
         boolean comparesNothing;
         boolean cannotReadWal;
         /** The length of the WAL after its last commit. */
@@ -136,7 +136,7 @@ final class SmallCluster {
         final ArrayDeque<Event> inbox = new ArrayDeque<>();
         final ArrayDeque<Event> nextTick = new ArrayDeque<>();
 
-        /** As {@code join()} without discard leaves a standby. Release 1.3.0 has only {@link #keepsData}. */
+        /** As {@code join()} without discard leaves a standby. */
         void joinAndKeep() {
             pristine = true;
             keepsData = true;
@@ -270,7 +270,7 @@ final class SmallCluster {
         var gone = new NodeId(name);
         members.get(gone).up = false;
         members.forEach((id, member) -> {
-            if (!id.equals(gone)) member.inbox.add(new Event.PeerLost(gone, Consensus.RESTARTED_WITHIN_MILLIS));
+            if (!id.equals(gone)) member.inbox.add(new Event.PeerLost(gone, Consensus.GONE_AFTER_MILLIS));
         });
     }
 

@@ -8,9 +8,9 @@ import pgreplica.node.message.SyncWish;
 import pgreplica.simulator.Incident.Hindrance;
 
 /**
- * Draws an {@link Incident} in which one node differs from the others: in its logins, libraries, stream or
- * commits. Or a probe fails on all nodes. The libraries stay as they are afterwards, so this is the
- * last incident of a {@link Site}.
+ * Draws an {@link Incident} in which one node differs from the others: in its logins, libraries, stream or commits. Or
+ * a probe fails on all nodes. The libraries stay as they are afterwards, so this is the last incident of a
+ * {@link Site}.
  */
 final class NodeIncidents {
     private final World world;
@@ -31,7 +31,8 @@ final class NodeIncidents {
         var possible = new ArrayList<Runnable>();
         if (world.sync.mode() == SyncWish.Mode.QUORUM)
             possible.add(standbys.size() > 1 ? this::failOverBesideRefusedLogins : this::restartWithUnconfirmedCommits);
-        if (world.sync.mode() == SyncWish.Mode.OFF && standbys.size() > 1) possible.add(this::returnBesideOtherLibraries);
+        if (world.sync.mode() == SyncWish.Mode.OFF && standbys.size() > 1)
+            possible.add(this::returnBesideOtherLibraries);
         possible.add(this::failOverWhileAllProbesFail);
         possible.add(this::closeThePrimarysPort);
         if (standbys.size() > 1 && new Dice(world.seed, "ill health").chance(0.15)) ailBesideAStalledStandby();

@@ -50,8 +50,7 @@ public final class OwnData {
         boolean kept = observed.flags().keepsData();
         boolean givenUp = observed.pristine() && !kept;
         if (otherSystem || otherCluster) return givenUp ? DataCondition.PRISTINE : DataCondition.STRANGER;
-        // The data has never belonged to a node. Older releases call such data UNEXPLAINED and replace it by a clone,
-        // but they leave UNCLAIMED data alone.
+        // The data has never belonged to a node.
         boolean neverOurs = identity.equals(DataIdentity.NONE)
                 && (kept || turn.instance.identity().equals(DataIdentity.NONE));
         if (neverOurs && !observed.pristine() && wasLastPrimary(turn)) return DataCondition.RESTORED;
@@ -105,7 +104,7 @@ public final class OwnData {
 
     /**
      * The priority that other nodes are told: 0 while the server has a failure, so that it is not promoted. Its report
-     * counts all the same, and nodes of every release know what priority 0 means.
+     * counts all the same.
      */
     static int priority(Turn turn) {
         return OwnHealth.fails(turn) ? 0 : turn.settings.priority();

@@ -124,7 +124,7 @@ public final class RollingRestart {
         }
         if (!isWell(turn, node)) return Optional.of("does not stream from the primary; see pg_replica.members()");
         if (server.equals(ServerStart.UNKNOWN))
-            return Optional.of("has not said when it started; see that it runs the same release of pg_replica");
+            return Optional.of("has not said when it started; see its server log");
         return Membership.isMajorityWithout(turn, node) ? Optional.empty()
                 : Optional.of("is needed: without it no majority of the cluster answers");
     }

@@ -14,8 +14,7 @@ import pgreplica.node.state.Turn;
 
 /**
  * Has servers try their next start now, for {@code restart()}: files change without a reload, and an open stream says
- * nothing about a new login. The primary asks with the question for pending restarts. A release before 1.8.0 answers
- * that at once, with the trial of its last reload.
+ * nothing about a new login. The primary asks with the question for pending restarts.
  */
 public final class StartTrial {
     /** The host ends each step of a trial after 10 s. */

@@ -56,7 +56,7 @@ public sealed interface PeerMessage {
 
     /**
      * From the primary: its physical slots that do not belong to nodes. A standby answers with those of them whose WAL
-     * it lacks; a primary before 1.7.0 ignores that.
+     * it lacks.
      */
     record SlotsOfOthers(List<Slot> slots) implements PeerMessage {}
 
@@ -66,7 +66,7 @@ public sealed interface PeerMessage {
     /** The leader of {@code term} is about to hand over, and {@code max_failover_lag} is not to stop the receiver. */
     record LossAccepted(Term term) implements PeerMessage {}
 
-    /** The leader of {@code term} is about to hand over, and the last primary has been waited for. Format 4. */
+    /** The leader of {@code term} is about to hand over, and the last primary has been waited for. */
     record WaitIsOver(Term term) implements PeerMessage {}
 
     /** The result of the receiver's last trial login to the sender may be out of date. */
@@ -103,7 +103,7 @@ public sealed interface PeerMessage {
         /** The node's WAL went past a fork: go back to it, then follow. */
         record Rewind(NodeId source, Timeline timeline, Ancestry ancestry) implements Directive {}
 
-        /** The node's data cannot be brought back: take a copy. The method is of format 2. */
+        /** The node's data cannot be brought back: take a copy. */
         record Clone(NodeId source, Timeline timeline, Ancestry ancestry, String why, CloneMethod method)
                 implements Directive {
             public Clone(NodeId source, Timeline timeline, Ancestry ancestry, String why) {
@@ -119,13 +119,13 @@ public sealed interface PeerMessage {
      * A node as it sees itself.
      *
      * @param listed     before a founding its {@code pg_replica.nodes}, which is compared; after it where the members
-     *                   are. Release 1.0.0 leaves it empty then
+     *                   are
      * @param sealedTerm the term in which {@code report} was made after sealing; empty if it has not sealed in one
      * @param following  the timeline the gate is open for; {@link Timeline#NONE} if closed
-     * @param followed   the last timeline that the gate was open for since the node started. Format 2
-     * @param zone       its {@code pg_replica.zone}. Format 2
-     * @param quorumMode its {@code pg_replica.sync_mode} is {@code quorum}. Format 3
-     * @param logins     for each node that it has tried to log in to, the failure of the last trial, if any. Format 3
+     * @param followed   the last timeline that the gate was open for since the node started
+     * @param zone       its {@code pg_replica.zone}
+     * @param quorumMode its {@code pg_replica.sync_mode} is {@code quorum}
+     * @param logins     for each node that it has tried to log in to, the failure of the last trial, if any
      */
     record NodeStatus(Term term, List<Settings.ListedNode> listed, Phase phase, long systemIdentifier,
             DataCondition data,
@@ -136,7 +136,7 @@ public sealed interface PeerMessage {
             Timeline followed, int failoverSlots, String zone, Departure departure, boolean quorumMode,
             SortedMap<NodeId, Optional<String>> logins, Health health) {}
 
-    /** Whether a node's server would work as a primary. Format 4. */
+    /** Whether a node's server would work as a primary. */
     enum Health {
         SOUND,
         /** Its trial sessions fail, but it may be promoted, since no other node has been. */
@@ -147,7 +147,7 @@ public sealed interface PeerMessage {
 
     /**
      * Why the primary of a timeline has left, as far as a node knows. While it serves the cause is {@code SILENT_HOST},
-     * which stands if nothing more is heard of it. Format 3.
+     * which stands if nothing more is heard of it.
      */
     record Departure(Timeline timeline, ChangeCause cause) {
         public static final Departure NONE = new Departure(Timeline.NONE, ChangeCause.UNKNOWN);

@@ -15,10 +15,7 @@ public sealed interface WalFinding {
             String digests) implements WalFinding {
         private static final String COMMITS = "commits";
 
-        /**
-         * Asks whether WAL that ends here has all commits of the server that is asked. Releases before 1.4.0 take the
-         * last word for a digest that differs, and refuse.
-         */
+        /** Asks whether WAL that ends here has all commits of the server that is asked. */
         public static Summary askingForCommits(Timeline timeline, Lsn end) {
             return new Summary(timeline, end, "-", false, false, COMMITS);
         }

@@ -86,7 +86,6 @@ public record Attempt(Turn turn) {
             var status = peer.status().filter(_ -> peer.isFresh(turn.now, turn.settings.electionTimeoutMillis()));
             boolean isPrimary = status.isPresent() && status.get().phase() == Phase.PRIMARY;
             if (listed.node().compareTo(turn.self()) >= 0 || isPrimary) continue;
-            // At a low setting, nodes of release 1.1.0 go by turns of 10 s alone.
             turnMillis += lowSetting ? 10_000 : 2000;
             othersAreThrough &= status.isPresent() && (peer.isWitness()
                     || status.get().streaming() && status.get().replayed().isAfter(turn.observed.replayed()));

@@ -23,7 +23,7 @@ import pgreplica.node.state.WalQuestion;
 /**
  * Whether one server has all the WAL of another one: what lets a server that was in use before it became a node keep
  * its data (decision 33). Its host sums up the end of its WAL, and the other server's host compares that summary with
- * the WAL on its own disk. No node of an older release answers; then nothing is shown, and nothing is replaced.
+ * the WAL on its own disk. Without an answer nothing is shown, and nothing is replaced.
  */
 public final class WalComparison {
     /** The question that asks a server to sum up its own WAL. Every other one is such a summary, to be compared. */
@@ -124,7 +124,7 @@ public final class WalComparison {
         boolean silent = question.isPresent()
                 && turn.now - question.get().firstAskedMillis() > turn.settings.electionTimeoutMillis() * 10L;
         return new Result(false,
-                silent ? node + " does not answer what WAL it has; see that it runs the same release of pg_replica"
+                silent ? node + " does not answer what WAL it has; see its server log"
                         : "");
     }
 
