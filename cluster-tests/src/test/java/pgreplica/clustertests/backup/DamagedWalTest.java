@@ -21,6 +21,7 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
+import pgreplica.harness.run.ServerCopy;
 
 /** What an administrator does to the WAL of one node costs no commit, and the node can be brought back. */
 @Tag("cluster")
@@ -61,9 +62,10 @@ class DamagedWalTest {
         }
     }
 
+    /** That release starts such data, and so removes the sign of the reset from pg_control. */
     @Test
     @Guards(P3)
-    @Tag("turn")
+    @Tag("long")
     void aStandbyThatWasResetUnderRelease140IsCloned() {
         var former = FormerReleaseTest.buildNamedBy("PGREPLICA_1_4_0");
         try (var cluster = Cluster.of(3).untraced().start()) {
@@ -73,6 +75,8 @@ class DamagedWalTest {
             resetWal(reset);
             primary.sql("create table acknowledged ()");
             cluster.install(former);
+            reset.start().awaitAccepting(LIMIT).stop();
+            cluster.install(ServerCopy.builtFor(primary.version()).orElseThrow());
             long mark = reset.logMark();
             reset.start().awaitLog("pg_resetwal was run on its data", mark, LIMIT);
             cluster.awaitWhole();

@@ -26,8 +26,8 @@ import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
 
 /**
- * A table was dropped. The recipe of the manual of release 1.2.0 brings the cluster back to the moment before, from a
- * base backup and the archive, without {@code adopt()}.
+ * A table was dropped. An operator recovers a base backup with PostgreSQL alone, without {@code adopt()}, and founds
+ * the cluster anew on it. Its timelines must not collide with those in the archive.
  */
 @Tag("cluster")
 class RestoreTest {

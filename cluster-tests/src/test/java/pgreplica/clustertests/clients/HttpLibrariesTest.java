@@ -26,7 +26,6 @@ import org.junit.jupiter.params.provider.EnumSource;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
-import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.ClusterBuilder;
@@ -255,18 +254,6 @@ class HttpLibrariesTest {
                     "select pg_replica.connection_string('" + language.word() + "')"))
                     .hasMessageContaining("http_listen is not set");
             followsACrash(cluster, command, url, "http_listen is not set");
-        }
-    }
-
-    @ParameterizedTest
-    @EnumSource
-    @Guards(P11)
-    void withTheFormerReleaseTheDriverStillFollowsACrash(Language language) throws Exception {
-        var command = language.writers();
-        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
-        try (var cluster = calm(Cluster.of(3)).build(former).untraced().start()) {
-            var url = prepare(cluster, "node") + "&http_port=" + openHttpPorts(cluster);
-            followsACrash(cluster, command, url, "1.8.0 or later");
         }
     }
 

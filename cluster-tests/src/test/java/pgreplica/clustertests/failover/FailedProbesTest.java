@@ -5,8 +5,6 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.Map;
 
@@ -18,11 +16,9 @@ import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
-import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
-import pgreplica.harness.run.Exec;
 import pgreplica.harness.wire.Session;
 import pgreplica.harness.wire.SqlFailure;
 
@@ -36,31 +32,6 @@ class FailedProbesTest {
             killAllDuringAnImport(cluster);
             cluster.startAll();
             cluster.awaitPrimary().sql("insert into imported default values");
-        }
-    }
-
-    /** The steps are those of the release notes of 1.6.0. */
-    @Test
-    @Guards(P11)
-    @Tag("long")
-    void aClusterOf150LeavesItsStateWithoutAPrimary() throws IOException, SqlFailure {
-        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_1_5_0");
-        try (var cluster = Quorums.of(3).untraced().create()) {
-            cluster.install(former);
-            cluster.startAll();
-            cluster.awaitWhole().prepareLedger();
-            killAllDuringAnImport(cluster);
-            cluster.startAll();
-            Await.condition("the log names the state", LIMIT,
-                    () -> cluster.nodes().stream().anyMatch(node -> node.log().contains("could not follow it")),
-                    cluster::describe);
-            assertThat(cluster.primary()).isEmpty();
-            for (var node : cluster.nodes()) {
-                Files.writeString(node.files().data().resolve("postgresql.auto.conf"),
-                        "pg_replica.sync_mode = quorum_available\n", StandardOpenOption.APPEND);
-                Exec.run(node.command("pg_ctl", "reload", "-D", node.files().data().toString()));
-            }
-            cluster.awaitPrimary().sql("postgres", "insert into imported default values", LIMIT);
         }
     }
 

@@ -152,31 +152,6 @@ class RaftTlsTest {
     @Test
     @Guards({P11, P12})
     @Tag("long")
-    void aNodeOfRelease160KeepsItsVoteAndIsReported() {
-        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_1_6_0");
-        try (var cluster = Cluster.of(3).untraced().create()) {
-            cluster.install(former);
-            cluster.startAll();
-            cluster.awaitWhole().prepareLedger();
-            var old = cluster.awaitPrimary();
-            cluster.install(ServerCopy.builtFor(old.version()).orElseThrow());
-            for (var node : cluster.others(old)) {
-                node.restart();
-                cluster.awaitWhole();
-                set(node, "on");
-            }
-            for (var node : cluster.others(old)) awaitRows(cluster, node, peer -> peer.equals(old) ? CLEAR : TLS);
-
-            var next = cluster.others(old).getFirst();
-            cluster.others(old).getLast().kill();
-            Checks.switchOver(old, next);
-            cluster.awaitPrimaryOtherThan(old).sql("create table written ()");
-        }
-    }
-
-    @Test
-    @Guards({P11, P12})
-    @Tag("long")
     void anEncryptedClusterOfTheFormerReleaseIsUpgradedAndFailsOverMeanwhile() {
         var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
         try (var cluster = logging().set("pg_replica.raft_tls", "on").syncMode("quorum").untraced().create()) {

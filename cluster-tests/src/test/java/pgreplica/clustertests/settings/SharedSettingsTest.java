@@ -18,13 +18,11 @@ import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Habits;
 import pgreplica.clustertests.support.Recipe;
-import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
-import pgreplica.harness.run.ServerCopy;
 import pgreplica.harness.wire.Session;
 import pgreplica.harness.wire.SqlFailure;
 import pgreplica.harness.wire.Target;
@@ -191,26 +189,6 @@ public class SharedSettingsTest {
                         "select pg_replica.apply_setting('jit')"))
                     assertThatThrownBy(() -> session.query(call, LIMIT)).hasMessageContaining("must be superuser");
             }
-        }
-    }
-
-    /** PGREPLICA_1_2_0 names the directory build/ of the last release without shared settings. */
-    @Test
-    @Guards(P11)
-    @Tag("long")
-    void aClusterWithANodeOfAFormerReleaseSharesNothing() {
-        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_1_2_0");
-        try (var cluster = Cluster.of(3).untraced().create()) {
-            cluster.install(ServerCopy.builtFor(cluster.node("n1").version()).orElseThrow());
-            cluster.startAll();
-            cluster.awaitWhole().prepareLedger();
-            var primary = cluster.awaitPrimary();
-            var standby = cluster.others(primary).getFirst();
-            standby.stop();
-            cluster.install(former);
-            standby.start();
-            cluster.awaitWhole();
-            assertThatThrownBy(() -> set(primary, "jit", "off")).hasMessageContaining(standby + " runs pg_replica 1.2");
         }
     }
 

@@ -169,7 +169,7 @@ class OperatorsTest {
         }
     }
 
-    /** While clients write, with new lists everywhere, as release 1.0.0 needs them. Here its port is another one. */
+    /** While clients write, with new lists everywhere. Here its port is another one. */
     @Test
     @Guards({P2, P11})
     @Tag("long")

@@ -9,14 +9,12 @@ import static pgreplica.harness.Await.LIMIT;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.clustertests.differential.Comparison;
-import pgreplica.clustertests.server.StartsTest;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
@@ -27,14 +25,10 @@ import pgreplica.harness.Node;
 import pgreplica.harness.run.PgInstall;
 import pgreplica.harness.run.ServerCopy;
 
-/**
- * A cluster of a former release is upgraded to this one. PGREPLICA_FORMER names the directory build/ of the last
- * release, PGREPLICA_1_0_0 to PGREPLICA_1_6_0 those of the earlier ones.
- */
+/** A cluster of the last release, whose directory build/ is in PGREPLICA_FORMER, is upgraded node by node. */
 @Tag("cluster")
 @Tag("long")
 public class FormerReleaseTest {
-    /** The former release makes no trial when it is asked for one, and asks for none. */
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     @Guards(P11)
@@ -66,12 +60,10 @@ public class FormerReleaseTest {
         }
     }
 
-    @ParameterizedTest
-    @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_6_0", "PGREPLICA_1_5_0", "PGREPLICA_1_4_0",
-            "PGREPLICA_1_3_0", "PGREPLICA_1_2_0", "PGREPLICA_1_1_0", "PGREPLICA_1_0_0"})
+    @Test
     @Guards({P3, P11})
-    void aClusterIsUpgradedNodeByNodeAndFailsOverMeanwhile(String variable) throws IOException {
-        var former = buildNamedBy(variable);
+    void aClusterIsUpgradedNodeByNodeAndFailsOverMeanwhile() throws IOException {
+        var former = buildNamedBy("PGREPLICA_FORMER");
         try (var cluster = Cluster.of(3).configInside().syncMode("quorum").untraced().create()) {
             cluster.install(former);
             cluster.nodes().forEach(node -> node.launchedBy(byPgCtl(node)));
@@ -114,79 +106,6 @@ public class FormerReleaseTest {
                         () -> problems(node).toString());
             }
             Checks.allNodesIdentical(cluster);
-        }
-    }
-
-    /** The Raft log has a newer format while a standby is away, and the standby comes back with the former release. */
-    @ParameterizedTest
-    @ValueSource(strings = {"PGREPLICA_FORMER", "PGREPLICA_1_6_0", "PGREPLICA_1_5_0", "PGREPLICA_1_4_0",
-            "PGREPLICA_1_3_0", "PGREPLICA_1_2_0"})
-    @Guards({P3, P11})
-    void aClusterGoesBackToTheFormerReleaseNodeByNode(String variable) throws IOException {
-        var former = buildNamedBy(variable);
-        try (var cluster = Cluster.of(3).configInside().untraced().create()) {
-            cluster.install(ServerCopy.builtFor(cluster.node("n1").version()).orElseThrow());
-            cluster.nodes().forEach(node -> node.launchedBy(byPgCtl(node)));
-            cluster.startAll();
-            cluster.awaitWhole().prepareLedger();
-            var primary = cluster.awaitPrimary();
-            var release = release(primary, primary);
-            var uses = new ArrayList<>(List.of("create view nodes as select node from pg_replica.members()"));
-            boolean sharesSettings = !variable.equals("PGREPLICA_1_3_0") && !variable.equals("PGREPLICA_1_2_0");
-            if (sharesSettings) uses.add("call pg_replica.set('work_mem', '9MB')");
-            for (var sql : uses) primary.sql("postgres", sql, LIMIT);
-            var writer = cluster.startWriter().awaitRows(100);
-            var first = cluster.others(primary).getFirst();
-            var second = cluster.others(primary).getLast();
-            long mark = primary.logMark();
-            first.stop();
-            primary.awaitLog("the next primary must have the WAL up to", mark, LIMIT);
-
-            cluster.install(former);
-            first.start();
-            cluster.awaitWhole();
-            var restart = Recipe.in("upgrades.md", "Restart by hand");
-            restart.getFirst().followOn(cluster, second);
-            restart.getLast().followOn(cluster, primary);
-            cluster.awaitWhole();
-            writer.awaitRows(50).stop();
-            assertThat(writer.acknowledgedButMissingFrom(cluster.awaitPrimary())).isEmpty();
-            for (var node : cluster.nodes()) assertThat(release(node, node)).isNotEqualTo(release);
-            var last = cluster.awaitPrimary();
-            var shared = "select value from pg_replica.settings";
-            if (sharesSettings) assertThat(last.sql(shared).single()).isEqualTo("9MB");
-            last.sql("drop view nodes");
-            Recipe.in("upgrades.md", "Downgrade pg_replica").getFirst().followOn(cluster, last);
-            for (var sql : uses) last.sql("postgres", sql, LIMIT);
-            assertThat(last.sql("table nodes").values()).hasSize(3);
-            if (sharesSettings) assertThat(last.sql(shared).single()).isEqualTo("9MB");
-            assertThat(cluster.awaitPrimary().sql("select extversion from pg_extension where extname = 'pg_replica'")
-                    .single()).isEqualTo(release(first, first));
-            Checks.allNodesIdentical(cluster);
-        }
-    }
-
-    /** Release 1.1.0 restarts a server with copies of its files, and then executes this release with them. */
-    @Test
-    @Guards(P11)
-    void aServerThatItRestartedWithCopiesGoesOnWithoutThem() throws IOException {
-        var former = buildNamedBy("PGREPLICA_1_1_0");
-        try (var cluster = Cluster.of(1).configInside().untraced().create()) {
-            cluster.install(former);
-            cluster.startAll();
-            var node = cluster.awaitPrimary();
-            var whole = Files.readString(node.files().config());
-            Files.writeString(node.files().config(), whole + "work_mem = 4MB'\n");
-            Checks.crash(node);
-            assertThat(StartsTest.commandLine(cluster.awaitPrimary())).contains("settings.conf");
-
-            cluster.install(ServerCopy.builtFor(node.version()).orElseThrow());
-            long mark = node.logMark();
-            Checks.crash(node);
-            node.awaitLog("waits until it can start: syntax error", mark, LIMIT);
-            Files.writeString(node.files().config(), whole);
-            assertThat(StartsTest.commandLine(cluster.awaitPrimary())).doesNotContain("settings");
-            assertThat(node.files().state()).isDirectoryNotContaining("glob:**/{in_force,libraries*,settings.conf}");
         }
     }
 

@@ -113,13 +113,12 @@ public final class HandoverBench {
         }
     }
 
-    /** Divides the pause by the logs of both primaries. Before release 1.3.0 there is no shutdown in it. */
+    /** Divides the pause by the logs of both primaries. */
     private static void profile(String former, String next, BiConsumer<String, Double> note) {
         var closed = lastLogged(former, "writes are refused here");
         var shutdown = lastLogged(former, " down, so that its WAL ends")
                 .flatMap(_ -> lastLogged(former, "received fast shutdown request"));
-        // Releases before 1.7.0 say "appointed".
-        var elected = lastLogged(next, " is elected primary").or(() -> lastLogged(next, " is appointed primary"));
+        var elected = lastLogged(next, " is elected primary");
         var opened = lastLogged(next, "writes are accepted here");
         var checkpoint = lastLogged(former, "checkpoint starting: shutdown");
         between(closed, opened, "pause: from the closed fence to the open one", note);
