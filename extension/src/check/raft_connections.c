@@ -31,7 +31,7 @@ pgr_report_raft_connections(PgrReport *to)
 			pgr_check_judge(to, psprintf("Raft connection to %s", pgr_config.nodes[node].name),
 							found == PGR_ENCRYPTION_TLS ? "TLSv1.3" : "not encrypted", found == PGR_ENCRYPTION_TLS,
 							"pg_replica.raft_tls is on, but one of the two nodes does not offer TLS",
-							"Both need pg_replica 1.7.0 or later, and pg_replica.raft_tls = on. A witness does not get "
-							"shared settings. check() on each node says if its OpenSSL stands in the way.");
+							"Both need pg_replica.raft_tls = on. A witness does not get shared settings. "
+							"check() on each node says if its OpenSSL stands in the way.");
 	}
 }

@@ -7,8 +7,7 @@
 
 /*
  * The session option in which the other node says which WAL it has: its first segment
- * that need not be copied, and how many there are.  Earlier releases do not look at
- * it.
+ * that need not be copied, and how many there are.
  */
 #define PGR_HAS_WAL "pg_rewind.has_wal"
 

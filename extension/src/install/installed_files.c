@@ -325,7 +325,7 @@ cannot_be_followed(const PgrInstallation *it)
 }
 
 /*
- * Without pg_replica.raft_tls the answer of join() only warns: scripts for earlier releases bring the certificate
+ * Without pg_replica.raft_tls the answer of join() only warns: a script may bring the certificate
  * between join() and the restart.  If a certificate is here, join() may yet copy ssl = on.
  */
 void

@@ -27,7 +27,7 @@ line_value(const char *text, const char *name, char *out, size_t size)
 	return true;
 }
 
-/* Releases before 1.1 neither write this line nor look at it. */
+/* A file of release 1.0.0 lacks this line. */
 static bool
 parse_fork(const char *text, PgrJob *job)
 {
@@ -61,9 +61,8 @@ parse(const char *text, PgrJob *job)
 	job->step = atoi(step);
 	job->failures = atoi(failures);
 	(void) line_value(text, "why", job->why, sizeof(job->why));
-	/* Releases before 1.1 know nothing of it, and take the copy from the source. */
+	/* Files of earlier releases lack the next two lines. */
 	(void) line_value(text, "standby", job->standby, sizeof(job->standby));
-	/* Releases before 1.3 know nothing of it, and clone beside what is left of the old data. */
 	if (line_value(text, "method", method, sizeof(method)))
 		job->method = atoi(method);
 	if (line_value(text, "identity", identity, sizeof(identity)))

@@ -203,7 +203,7 @@ try_start(char *why, size_t size)
 		return false;
 	if (output.has_verdict)
 		return true;
-	/* An older release of pg_replica gives no verdict. */
+	/* No verdict came, as when the files no longer load pg_replica. */
 	strlcpy(why, preloads_pg_replica() ? "" : "shared_preload_libraries lacks pg_replica", size);
 	return why[0] == '\0';
 }

@@ -11,13 +11,13 @@
 /* Each is followed by the name of a setting, and has the same length. */
 #define PGR_FILES_AUTO "auto " /* its last line is in postgresql.auto.conf */
 #define PGR_FILES_OPEN "open " /* in another file, which every user of the host can read */
-#define PGR_FILES_CONF "conf " /* in any other file; release 1.3.0 says this in place of "open", too */
+#define PGR_FILES_CONF "conf " /* in any other file */
 #define PGR_FILES_NEXT "next " /* one that a standby needs enough of, as it is planned for the next start */
 
 /* In _PG_init. */
 extern void pgr_own_files_init(void);
 
-/* Those of the server at the other end; empty if it does not tell, as releases before 1.3.0. */
+/* Those of the server at the other end; empty if it does not tell. */
 extern char *pgr_own_files_ask(PgrQuery *query);
 
 #endif /* PGR_OWN_FILES_H */

@@ -237,27 +237,8 @@ public class StartsTest {
         }
     }
 
-    public static String commandLine(Node node) throws IOException {
+    private static String commandLine(Node node) throws IOException {
         return Files.readString(Path.of("/proc/" + node.postmaster().orElseThrow() + "/cmdline"));
-    }
-
-    /** Release 1.1.0 restarted a server with copies of its files, and "pg_ctl restart" repeats those arguments. */
-    @Test
-    @Guards(P11)
-    void argumentsAndCopiesOfTheFormerReleaseAreDropped() throws IOException {
-        try (var cluster = Cluster.of(1).configInside().start()) {
-            var node = cluster.awaitPrimary();
-            node.stop();
-            var copies = Files.createDirectory(node.files().state().resolve("in_force"));
-            Account.forServers().own(copies);
-            Account.forServers().own(Files.copy(node.files().hba(), copies.resolve("hba_file")));
-            var added = List.of("-c", "hba_file=" + copies.resolve("hba_file"), "-c", "work_mem=7MB", "-c",
-                    "pg_replica.settings_kept=2");
-            node.launchedBy(Launch.inside(server -> Stream.concat(server.stream(), added.stream()).toList())).start();
-            assertThat(cluster.awaitPrimary().sql("show work_mem").single()).isEqualTo("4MB");
-            assertThat(commandLine(node)).doesNotContain("in_force", "settings_kept");
-            Await.condition("the copies are gone", LIMIT, () -> !Files.exists(copies), node::describe);
-        }
     }
 
     private static List<String> withPreparedTransactions(List<String> server) {
