@@ -35,7 +35,8 @@
     <archunit.version>1.4.1</archunit.version>
     <picocli.version>4.7.7</picocli.version>
     <pgjdbc.version>42.7.13</pgjdbc.version>
-    <jackson.version>2.22.3</jackson.version>
+    <gson.version>2.15.0</gson.version>
+    <scram.version>3.2</scram.version>
   </properties>
 
   <dependencyManagement>
@@ -78,9 +79,14 @@
         <version>${pgjdbc.version}</version>
       </dependency>
       <dependency>
-        <groupId>com.fasterxml.jackson.core</groupId>
-        <artifactId>jackson-core</artifactId>
-        <version>${jackson.version}</version>
+        <groupId>com.google.code.gson</groupId>
+        <artifactId>gson</artifactId>
+        <version>${gson.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>com.ongres.scram</groupId>
+        <artifactId>scram-client</artifactId>
+        <version>${scram.version}</version>
       </dependency>
       <dependency>
         <groupId>org.assertj</groupId>

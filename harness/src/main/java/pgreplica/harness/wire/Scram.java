@@ -1,29 +1,31 @@
 package pgreplica.harness.wire;
 
+import static com.ongres.scram.common.ScramMechanism.SCRAM_SHA_256;
+import static java.nio.charset.StandardCharsets.US_ASCII;
+
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
-import java.security.GeneralSecurityException;
-import java.security.MessageDigest;
-import java.security.SecureRandom;
-import java.util.Arrays;
 import java.util.Base64;
+import java.util.List;
 import java.util.Map;
+import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 
-import javax.crypto.Mac;
-import javax.crypto.spec.SecretKeySpec;
+import com.ongres.scram.client.ScramClient;
+import com.ongres.scram.common.ScramFunctions;
+import com.ongres.scram.common.ServerFirstMessage;
+import com.ongres.scram.common.StringPreparation;
+import com.ongres.scram.common.exception.ScramException;
 
-/** The client's side of SCRAM-SHA-256 (RFC 5802, RFC 7677) without channel binding. */
+/** One login by SCRAM-SHA-256, without channel binding. */
 public final class Scram {
-    static final String MECHANISM = "SCRAM-SHA-256";
-    private static final String HEADER = "n,,";
+    static final String MECHANISM = SCRAM_SHA_256.getName();
 
     /** Deriving a key takes some milliseconds of CPU, and clients that reconnect often would measure just that. */
     private static final Map<String, byte[]> DERIVED = new ConcurrentHashMap<>();
 
     private final String password;
-    private final String clientFirst = "n=,r=" + nonce();
-    private String serverSignature = "";
+    private final String nonce = UUID.randomUUID().toString();
+    private ScramClient client;
 
     Scram(String password) {
         this.password = password;
@@ -34,86 +36,49 @@ public final class Scram {
      * login, which is nothing for a person and much for tests that start a thousand standbys.
      */
     public static String cheapVerifier(String password) {
-        var salt = base64(ascii("pg_replica tests"));
-        var salted = new Scram(password).salted(salt, 1);
-        return MECHANISM + "$1:" + salt + "$" + base64(digest(hmac(salted, ascii("Client Key")))) + ":"
-                + base64(hmac(salted, ascii("Server Key")));
+        var base64 = Base64.getEncoder();
+        var salt = base64.encodeToString("pg_replica tests".getBytes(US_ASCII));
+        var salted = salted(password, salt, 1);
+        var stored = ScramFunctions.storedKey(SCRAM_SHA_256, ScramFunctions.clientKey(SCRAM_SHA_256, salted));
+        return MECHANISM + "$1:" + salt + "$" + base64.encodeToString(stored) + ":"
+                + base64.encodeToString(ScramFunctions.serverKey(SCRAM_SHA_256, salted));
     }
 
+    /** The first message does not depend on the key, whose salt only the server's answer tells. */
     byte[] first() {
-        return ascii(HEADER + clientFirst);
+        return begin(new byte[32]);
     }
 
     byte[] answer(byte[] challenge) throws IOException {
-        var serverFirst = new String(challenge, StandardCharsets.US_ASCII);
-        var parts = serverFirst.split(",");
-        if (parts.length < 3) throw new IOException("malformed SCRAM challenge: " + serverFirst);
-        var withoutProof = "c=" + base64(ascii(HEADER)) + "," + parts[0];
-        var message = ascii(clientFirst + "," + serverFirst + "," + withoutProof);
-
-        var salted = salted(parts[1].substring(2), Integer.parseInt(parts[2].substring(2)));
-        var clientKey = hmac(salted, ascii("Client Key"));
-        var proof = xor(clientKey, hmac(digest(clientKey), message));
-        serverSignature = base64(hmac(hmac(salted, ascii("Server Key")), message));
-        return ascii(withoutProof + ",p=" + base64(proof));
+        var text = new String(challenge, US_ASCII);
+        try {
+            var asked = ServerFirstMessage.parseFrom(text, nonce);
+            begin(salted(password, asked.getSalt(), asked.getIterationCount()));
+            client.serverFirstMessage(text);
+            return client.clientFinalMessage().toString().getBytes(US_ASCII);
+        } catch (ScramException malformed) {
+            throw new IOException("malformed SCRAM challenge: " + text, malformed);
+        }
     }
 
     /** A server that does not know the password is not the server. */
     void verify(byte[] serverFinal) throws IOException {
-        var text = new String(serverFinal, StandardCharsets.US_ASCII);
-        if (!text.equals("v=" + serverSignature))
-            throw new IOException("the server's SCRAM signature is wrong: " + text);
-    }
-
-    private byte[] salted(String salt, int iterations) {
-        return DERIVED.computeIfAbsent(password + " " + salt + " " + iterations, key -> {
-            var block = Arrays.copyOf(Base64.getDecoder().decode(salt), Base64.getDecoder().decode(salt).length + 4);
-            block[block.length - 1] = 1;
-            var round = hmac(password.getBytes(StandardCharsets.UTF_8), block);
-            var sum = round;
-            for (int i = 1; i < iterations; i++) {
-                round = hmac(password.getBytes(StandardCharsets.UTF_8), round);
-                sum = xor(sum, round);
-            }
-            return sum;
-        });
-    }
-
-    private static byte[] hmac(byte[] key, byte[] message) {
         try {
-            var mac = Mac.getInstance("HmacSHA256");
-            mac.init(new SecretKeySpec(key, "HmacSHA256"));
-            return mac.doFinal(message);
-        } catch (GeneralSecurityException impossible) {
-            throw new IllegalStateException("every JDK has HmacSHA256", impossible);
+            client.serverFinalMessage(new String(serverFinal, US_ASCII));
+        } catch (ScramException wrong) {
+            throw new IOException("the server's SCRAM signature is wrong", wrong);
         }
     }
 
-    private static byte[] digest(byte[] bytes) {
-        try {
-            return MessageDigest.getInstance("SHA-256").digest(bytes);
-        } catch (GeneralSecurityException impossible) {
-            throw new IllegalStateException("every JDK has SHA-256", impossible);
-        }
+    private byte[] begin(byte[] salted) {
+        client = ScramClient.builder().advertisedMechanisms(List.of(MECHANISM)).username("*").saltedPassword(salted)
+                .nonceSupplier(() -> nonce).build();
+        return client.clientFirstMessage().toString().getBytes(US_ASCII);
     }
 
-    private static byte[] xor(byte[] left, byte[] right) {
-        var result = new byte[left.length];
-        for (int i = 0; i < left.length; i++) result[i] = (byte) (left[i] ^ right[i]);
-        return result;
-    }
-
-    private static String nonce() {
-        var bytes = new byte[18];
-        new SecureRandom().nextBytes(bytes);
-        return base64(bytes);
-    }
-
-    private static String base64(byte[] bytes) {
-        return Base64.getEncoder().encodeToString(bytes);
-    }
-
-    private static byte[] ascii(String text) {
-        return text.getBytes(StandardCharsets.US_ASCII);
+    private static byte[] salted(String password, String salt, int iterations) {
+        return DERIVED.computeIfAbsent(password + " " + salt + " " + iterations,
+                _ -> ScramFunctions.saltedPassword(SCRAM_SHA_256, StringPreparation.POSTGRESQL_PREPARATION,
+                        password.toCharArray(), Base64.getDecoder().decode(salt), iterations));
     }
 }

@@ -123,8 +123,10 @@ public final class Session implements AutoCloseable {
         int kind = body.getInt();
         switch (kind) {
             case 0 -> {}
-            case 10 -> channel.send(new Frame('p').text(Scram.MECHANISM).number(scram.first().length)
-                    .raw(scram.first()).bytes());
+            case 10 -> {
+                var first = scram.first();
+                channel.send(new Frame('p').text(Scram.MECHANISM).number(first.length).raw(first).bytes());
+            }
             case 11 -> channel.send(new Frame('p').raw(scram.answer(remaining(body))).bytes());
             case 12 -> scram.verify(remaining(body));
             default -> throw new IOException("the server asks for authentication method " + kind

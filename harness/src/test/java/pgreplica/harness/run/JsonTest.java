@@ -6,6 +6,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 
 import org.junit.jupiter.api.Test;
 
@@ -19,6 +20,12 @@ class JsonTest {
         object.put("nothing", null);
         object.put("list", new ArrayList<Object>(List.of("a", 1L, List.of())));
         assertThat(Json.readObject(Json.write(object))).isEqualTo(object);
+    }
+
+    @Test
+    void theMedianOfNoValuesIsText() {
+        assertThat(Json.readObject(Json.write(Map.of("none", Double.NaN, "half", 0.5))))
+                .isEqualTo(Map.of("none", "NaN", "half", 0.5));
     }
 
     @Test
