@@ -185,6 +185,32 @@
           <artifactId>teavm-maven-plugin</artifactId>
           <version>${teavm.version}</version>
         </plugin>
+        <!-- ./dev format and ./dev lint call it for this project alone, with the sources of all modules. -->
+        <plugin>
+          <groupId>com.diffplug.spotless</groupId>
+          <artifactId>spotless-maven-plugin</artifactId>
+          <version>3.11.0</version>
+          <configuration>
+            <lineEndings>UNIX</lineEndings>
+            <upToDateChecking>
+              <enabled>false</enabled>
+            </upToDateChecking>
+            <java>
+              <includes>
+                <include>*/src/**/*.java</include>
+                <include>clients/**/*.java</include>
+                <include>tools/**/*.java</include>
+              </includes>
+              <eclipse>
+                <file>tools/lint/java-format.properties</file>
+              </eclipse>
+              <!-- Eclipse does not know patterns with commas between them, and would make one long line of them. -->
+              <toggleOffOn>
+                <regex>case ([^;{}]*?,[^;{}]*?)-></regex>
+              </toggleOffOn>
+            </java>
+          </configuration>
+        </plugin>
       </plugins>
     </pluginManagement>
   </build>

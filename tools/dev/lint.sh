@@ -19,7 +19,7 @@ sources_in() {
     done
 }
 
-# Java's linter and formatter, from Maven Central: their class path.
+# Java's linter, from Maven Central: its class path.
 java_tools() {
     local path=$BUILD/lint.classpath
     if [ ! "$path" -nt tools/lint/pom.xml ]; then
@@ -108,7 +108,8 @@ among() { if [ $# = 0 ]; then cat; else grep -xF "$(realpath -m --relative-to=. 
 # The formatters. Each takes "write" or "check", and files. "check" names those that differ, and fails.
 format_java() {
     need_java
-    "$JAVA_HOME/bin/java" -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp "$(java_tools)" tools/lint/FormatJava.java "$@"
+    # Spotless takes regular expressions for whole paths.
+    quiet_maven -N "spotless:${1/write/apply}" -DspotlessFiles="$(printf '.*/%s\n' "${@:2}" | paste -sd,)"
 }
 
 # Other versions of clang-format break some lines elsewhere.

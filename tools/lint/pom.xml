@@ -3,7 +3,7 @@
          xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
          xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
   <modelVersion>4.0.0</modelVersion>
-  <!-- What ./dev lint and ./dev format take from Maven Central. -->
+  <!-- What ./dev lint takes from Maven Central. -->
   <groupId>pgreplica</groupId>
   <artifactId>lint</artifactId>
   <version>1</version>
@@ -14,11 +14,6 @@
       <groupId>com.google.errorprone</groupId>
       <artifactId>error_prone_core</artifactId>
       <version>2.53.0</version>
-    </dependency>
-    <dependency>
-      <groupId>org.eclipse.jdt</groupId>
-      <artifactId>org.eclipse.jdt.core</artifactId>
-      <version>3.47.0</version>
     </dependency>
   </dependencies>
 </project>
