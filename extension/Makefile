@@ -14,11 +14,13 @@ EXTRA_CLEAN = $(OBJS:.o=.d)
 DATA = $(patsubst $(HERE)%,%,$(wildcard $(HERE)sql/pg_replica--*.sql))
 
 # Each object names the headers that it was made from, in a file beside it.
-PG_CPPFLAGS = -I$(HERE)src -MMD -MP
+PG_CPPFLAGS = -I$(HERE)src -I$(libpq_srcdir) -MMD -MP
 # No tables of jumps: each lies in one more page that a statement would have to reach (src/base/hot.h).
 PG_CFLAGS = -Wall $(WERROR) -fno-plt -fno-jump-tables
 # The library's calls of its own functions need no detour, which a process that has slept pays for in memory it must reach.
 SHLIB_LINK = -lm -Wl,-Bsymbolic
+# The postmaster loads libpq anyway, for libpqwalreceiver, so a backend has no more to inherit.
+SHLIB_LINK_INTERNAL = $(libpq)
 # check/certificates.c calls OpenSSL if the server was built with it.
 SHLIB_LINK += $(filter -lssl -lcrypto,$(LIBS))
 

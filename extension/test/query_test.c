@@ -3,13 +3,12 @@
  *		What another server says is understood in whatever language it speaks,
  *		and what it mentions besides is no answer.
  *
- * A plain program: it links remote/query.c, loads the real libpq, and plays the
+ * A plain program: it links remote/query.c and the real libpq, and plays the
  * server on a socket of its own.  See run.sh beside it.
  */
 #include "postgres.h"
 
 #include <arpa/inet.h>
-#include <dlfcn.h>
 #include <netinet/in.h>
 #include <signal.h>
 #include <sys/socket.h>
@@ -371,12 +370,6 @@ takes_rows_and_nothing_else(void)
 int
 main(int argc, char **argv)
 {
-	/* Loads libpq as the server's libpqwalreceiver does. */
-	if (dlopen("libpq.so.5", RTLD_NOW | RTLD_GLOBAL) == NULL)
-	{
-		printf("%s\n", dlerror());
-		return 1;
-	}
 	knows_a_refusal_by_its_sqlstate();
 	a_server_that_is_gone_or_silent_is_lost();
 	a_server_that_fails_before_the_login_is_not_lost();

@@ -29,6 +29,7 @@ build() {
     gcc -std=gnu11 -O1 -g -fsanitize=undefined -fno-sanitize-recover=undefined -fwrapv -fno-strict-aliasing \
         -ffunction-sections -fdata-sections -Wl,--gc-sections \
         -Wall -Werror -D_GNU_SOURCE -I../src -I"$("$PG_CONFIG" --includedir-server)" \
+        -I"$("$PG_CONFIG" --includedir)" \
         "$@" -o "$work/$program" \
         -L"$("$PG_CONFIG" --pkglibdir)" -L"$("$PG_CONFIG" --libdir)" -lpgcommon -lpgport -lssl -lcrypto -lm
 }
@@ -77,13 +78,13 @@ build tool_test tool_test.c ../fuzz/host.c ../src/base/{program,files}.c \
     '-DSTALL_LIMIT_MS=({ extern int stall_limit_ms; stall_limit_ms; })'
 # If this test waited in vain, it would never end.
 timeout 60 "$work/tool_test" "$work"
-build query_test query_test.c ../src/remote/query.c ../src/remote/outcome.c ../src/remote/libpq.c
+build query_test query_test.c ../src/remote/query.c ../src/remote/outcome.c -lpq
 "$work/query_test"
 build outcome_test outcome_test.c ../src/remote/outcome.c
 "$work/outcome_test"
 build conninfo_test conninfo_test.c ../fuzz/host.c
 "$work/conninfo_test"
-build service_file_test service_file_test.c ../src/remote/service_file.c ../src/remote/libpq.c
+build service_file_test service_file_test.c ../src/remote/service_file.c -lpq
 "$work/service_file_test" "$work"
 build modes_test modes_test.c ../src/base/files.c
 "$work/modes_test" "$work"
@@ -128,6 +129,7 @@ build cut_test cut_test.c ../src/rejoin/retract_cut.c ../src/base/files.c "$(thr
 ! is_wanted memory_order_test ||
     gcc -std=gnu11 -O0 -g -fsanitize=thread --param=tsan-instrument-func-entry-exit=0 -ffunction-sections \
         -fdata-sections -Wall -Werror -D_GNU_SOURCE -I../src -I"$("$PG_CONFIG" --includedir-server)" \
+        -I"$("$PG_CONFIG" --includedir)" \
         -c memory_order_test.c -o "$work/memory_order_test.o"
 build memory_order_test weak_memory.c "$work/memory_order_test.o"
 "$work/memory_order_test"

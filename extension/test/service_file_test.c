@@ -2,26 +2,16 @@
  * service_file_test.c
  *		A program gets all parameters of its connection, and no password among its arguments (P12).
  *
- * A plain program: it links remote/service_file.c and loads the real libpq.  See run.sh beside it.
+ * A plain program: it links remote/service_file.c and the real libpq.  See run.sh beside it.
  */
 #include "postgres.h"
 
-#include <dlfcn.h>
+#include "libpq-fe.h"
 
 #include "check.h"
 #include "remote/service_file.h"
 
 #define CHECK(condition) CHECK_OR_SAY(condition, " (%s)", words[1])
-
-/* PQconninfoOption */
-typedef struct Option
-{
-	char *keyword;
-	char *unused[2];
-	char *value;
-	char *unused_too[2];
-	int size;
-} Option;
 
 static char *words[3] = {"program"};
 
@@ -37,27 +27,21 @@ begin(const char *argument)
 static bool
 libpq_has(const char *keyword, const char *value)
 {
-	void *(*start)(const char *) = dlsym(RTLD_DEFAULT, "PQconnectStart");
-	Option *(*options_of)(void *) = dlsym(RTLD_DEFAULT, "PQconninfo");
-
-	for (Option *it = options_of(start(strchr(words[1], '=') + 1)); it->keyword != NULL; it++)
+	for (PQconninfoOption *it = PQconninfo(PQconnectStart(strchr(words[1], '=') + 1)); it->keyword != NULL; it++)
 		if (strcmp(it->keyword, keyword) == 0)
-			return it->value != NULL && strcmp(it->value, value) == 0;
+			return it->val != NULL && strcmp(it->val, value) == 0;
 	return false;
 }
 
 int
 main(int argc, char **argv)
 {
-	void *libpq = dlopen("libpq.so.5", RTLD_NOW | RTLD_GLOBAL);
 	char *host = psprintf("host=%s/nowhere", argv[1]);
 	FILE *services = fopen(psprintf("%s/pg_service.conf", argv[1]), "w");
 
 	fputs("[own]\nsslcert=/own.crt\nsslpassword=older\n", services);
 	fclose(services);
 	(void) setenv("PGSYSCONFDIR", argv[1], 1);
-	if (libpq == NULL)
-		return 1;
 
 	CHECK(begin("--dbname=port=1") == NULL && strcmp(words[1], "--dbname=port=1") == 0);
 	CHECK(begin(psprintf("--source-server=%s password=Phrase sslpassword = ' a \\'Phrase#' options='-c a=b\\\\ \\''",
@@ -73,6 +57,5 @@ main(int argc, char **argv)
 	CHECK(begin("--dbname=sslpassword=two words") != NULL);
 	pgr_service_file_end();
 	CHECK(getenv("PGSERVICE") == NULL && getenv("PGSERVICEFILE") == NULL);
-	(void) dlclose(libpq);
 	return verdict("service_file_test");
 }

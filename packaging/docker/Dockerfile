@@ -32,7 +32,7 @@ FROM base AS package
 WORKDIR /package
 # The server's headers are only unpacked: their package would install clang and LLVM.
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends build-essential debhelper libkrb5-dev libssl-dev \
+    && apt-get install -y --no-install-recommends build-essential debhelper libkrb5-dev libpq-dev libssl-dev \
         postgresql-common-dev \
     && apt-get download "postgresql-server-dev-$PG_MAJOR" \
     && dpkg-deb --extract ./*.deb / \

@@ -203,7 +203,8 @@ build_breakable() {
     nice "$compiler" -std=gnu11 -O2 -fPIC -fvisibility=hidden -Wall -Werror -Iextension/src \
         -c extension/test/breakable_core.c -o "$out/breakable_core.o"
     mapfile -t objects < <(find "$build/extension" -name '*.o' ! -path '*/src/runtime/core.o' | sort)
-    nice "$compiler" -shared "${objects[@]}" "$out/breakable_core.o" -lm -o "$out/pg_replica.so"
+    nice "$compiler" -shared "${objects[@]}" "$out/breakable_core.o" -L"$("$2" --libdir)" -lpq -lm \
+        -o "$out/pg_replica.so"
 }
 
 # Builds the part that cuts a crashed primary's WAL as a library of its own, to be tested on ordinary servers.
@@ -217,7 +218,7 @@ build_retracting() {
     mapfile -t objects < <(find "$1/extension" -name '*.o' ! -path '*/src/pg_replica.o' | sort)
     nice "$compiler" -std=gnu11 -O2 -fPIC -Wall -Werror -D_GNU_SOURCE -Iextension/src -I"$("$2" --includedir-server)" \
         -shared -Wl,-Bsymbolic,--wrap=pwrite,--wrap=fsync,--wrap=unlink \
-        extension/test/retract/*.c "${objects[@]}" -lm -o "$out/retracting.so.new"
+        extension/test/retract/*.c "${objects[@]}" -L"$("$2" --libdir)" -lpq -lm -o "$out/retracting.so.new"
     mv -f "$out/retracting.so.new" "$out/retracting.so"
 }
 

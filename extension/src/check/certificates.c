@@ -4,8 +4,9 @@
  */
 #include "postgres.h"
 
+#include "libpq-fe.h"
+
 #include "check/subjects.h"
-#include "remote/libpq.h"
 
 #ifdef USE_OPENSSL
 #include <openssl/ssl.h>
@@ -41,7 +42,7 @@ void
 pgr_report_certificates(PgrReport *to, const char *node, const PgrQuery *query)
 {
 #ifdef USE_OPENSSL
-	SSL *ssl = pgr_libpq.ssl(query->connection, "OpenSSL");
+	SSL *ssl = PQsslStruct(query->connection, "OpenSSL");
 
 	if (ssl == NULL)
 		return;

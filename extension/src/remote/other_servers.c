@@ -11,10 +11,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "libpq-fe.h"
+
 #include "base/process.h"
 #include "base/text.h"
 #include "remote/conninfo.h"
-#include "remote/libpq.h"
 #include "remote/other_servers.h"
 
 /* A standby admits replication connections of this name only while it streams (fence/admission.c). */
@@ -22,11 +23,11 @@
 #define SCOUT_STEP_MS 200
 
 static const char *
-value_of(const PgrLibpqOption *options, const char *keyword)
+value_of(const PQconninfoOption *options, const char *keyword)
 {
 	for (; options != NULL && options->keyword != NULL; options++)
-		if (strcmp(options->keyword, keyword) == 0 && options->value != NULL)
-			return options->value;
+		if (strcmp(options->keyword, keyword) == 0 && options->val != NULL)
+			return options->val;
 	return "";
 }
 
@@ -46,7 +47,7 @@ pgr_other_server(int place, PgrOtherServer *server)
 {
 	char conninfo[PGR_CONNINFO_SIZE];
 	bool fits = pgr_conninfo_elsewhere(conninfo, sizeof(conninfo), pgr_other_cluster, "", "", NULL, "");
-	PgrLibpqOption *options = fits && pgr_libpq_find() ? pgr_libpq.parse(conninfo, NULL) : NULL;
+	PQconninfoOption *options = fits ? PQconninfoParse(conninfo, NULL) : NULL;
 	const char *hosts = value_of(options, "host"), *ports = value_of(options, "port");
 	bool exists = place == 0;
 
@@ -60,20 +61,17 @@ pgr_other_server(int place, PgrOtherServer *server)
 			strlcpy(server->port, DEF_PGPORT_STR, sizeof(server->port));
 		snprintf(server->name, sizeof(server->name), "%s:%s", server->host, server->port);
 	}
-	if (options != NULL)
-		pgr_libpq.free_options(options);
+	PQconninfoFree(options);
 	return exists;
 }
 
-/* True also where libpq is missing: the attempt to connect says so. */
 static bool
 can_be_parsed(const char *conninfo)
 {
-	PgrLibpqOption *options = pgr_libpq_find() ? pgr_libpq.parse(conninfo, NULL) : NULL;
+	PQconninfoOption *options = PQconninfoParse(conninfo, NULL);
 
-	if (options != NULL)
-		pgr_libpq.free_options(options);
-	return options != NULL || !pgr_libpq_find();
+	PQconninfoFree(options);
+	return options != NULL;
 }
 
 bool

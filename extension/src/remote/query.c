@@ -8,11 +8,12 @@
 #include <poll.h>
 #include <sys/socket.h>
 
+#include "libpq-fe.h"
+
 #include "base/text.h"
 #include "remote/query.h"
 #include "base/clock.h"
 #include "remote/conninfo.h"
-#include "remote/libpq.h"
 #include "remote/password.h"
 #include "settings/settings.h"
 
@@ -103,7 +104,7 @@ wait_for(PgrQuery *query, short events, int64 until)
 {
 	while (pgr_now_ms() < until && !(query->is_over != NULL && query->is_over()))
 	{
-		struct pollfd poller = {pgr_libpq.socket(query->connection), events, 0};
+		struct pollfd poller = {PQsocket(query->connection), events, 0};
 
 		if (poll(&poller, 1, STEP_MS) > 0)
 			return poller.revents;
@@ -125,8 +126,8 @@ follow_address(const PgrQuery *query, Hearing *hearing)
 {
 	char address[sizeof(hearing->address)];
 
-	snprintf(address, sizeof(address), "%s %s %s", pgr_libpq.address(query->connection),
-			 pgr_libpq.port(query->connection), pgr_libpq.host(query->connection));
+	snprintf(address, sizeof(address), "%s %s %s", PQhostaddr(query->connection), PQport(query->connection),
+			 PQhost(query->connection));
 	if (strcmp(address, hearing->address) != 0)
 		hearing->heard = PGR_HEARD_UNTRIED;
 	strlcpy(hearing->address, address, sizeof(hearing->address));
@@ -151,43 +152,43 @@ hear(Hearing *hearing, int socket, short happened)
 static bool
 finish_connecting(PgrQuery *query, Hearing *hearing)
 {
-	int state = PGR_POLLING_WRITING;
+	PostgresPollingStatusType state = PGRES_POLLING_WRITING;
 	int socket = -1;
 	int64 until = 0;
 
 	follow_address(query, hearing);
-	while (state != PGR_POLLING_OK && state != PGR_POLLING_FAILED)
+	while (state != PGRES_POLLING_OK && state != PGRES_POLLING_FAILED)
 	{
 		short happened;
 
-		if (pgr_libpq.socket(query->connection) != socket || until == 0)
+		if (PQsocket(query->connection) != socket || until == 0)
 		{
-			socket = pgr_libpq.socket(query->connection);
+			socket = PQsocket(query->connection);
 			until = pgr_now_ms() + pgr_conninfo_limit_ms();
 		}
-		happened = wait_for(query, state == PGR_POLLING_READING ? POLLIN : POLLOUT, until);
+		happened = wait_for(query, state == PGRES_POLLING_READING ? POLLIN : POLLOUT, until);
 		hear(hearing, socket, happened);
 		if (happened == 0)
 		{
 			if (query->is_over != NULL && query->is_over())
 				return false;
-			if (state == PGR_POLLING_READING)
+			if (state == PGRES_POLLING_READING)
 				pgr_conninfo_limit_was_short();
-			snprintf(hearing->cut_off, sizeof(hearing->cut_off), "\"%s\", port %s", pgr_libpq.host(query->connection),
-					 pgr_libpq.port(query->connection));
+			snprintf(hearing->cut_off, sizeof(hearing->cut_off), "\"%s\", port %s", PQhost(query->connection),
+					 PQport(query->connection));
 			(void) shutdown(socket, SHUT_RDWR);
 			until = pgr_now_ms() + pgr_conninfo_limit_ms();
 		}
-		state = pgr_libpq.poll(query->connection);
+		state = PQconnectPoll(query->connection);
 		follow_address(query, hearing);
 	}
-	return state == PGR_POLLING_OK;
+	return state == PGRES_POLLING_OK;
 }
 
 static bool
 reports_on(const PgrQuery *query, const char *parameter)
 {
-	const char *value = pgr_libpq.parameter(query->connection, parameter);
+	const char *value = PQparameterStatus(query->connection, parameter);
 
 	return value != NULL && strcmp(value, "on") == 0;
 }
@@ -204,18 +205,17 @@ connect_in_english(PgrQuery *query, const char *conninfo)
 {
 	Hearing hearing = {PGR_HEARD_UNTRIED};
 
-	query->connection = pgr_libpq.start(conninfo);
+	query->connection = PQconnectStart(conninfo);
 	if (query->connection == NULL)
 		return pgr_fail(query->problem, sizeof(query->problem), "cannot be asked: out of memory");
-	(void) pgr_libpq.set_verbosity(query->connection, PGR_ERRORS_VERBOSE);
-	(void) pgr_libpq.set_notice_processor(query->connection, ignore_notice, NULL);
-	if (pgr_libpq.status(query->connection) != PGR_CONNECTION_IS_BAD && finish_connecting(query, &hearing))
+	(void) PQsetErrorVerbosity(query->connection, PQERRORS_VERBOSE);
+	(void) PQsetNoticeProcessor(query->connection, ignore_notice, NULL);
+	if (PQstatus(query->connection) != CONNECTION_BAD && finish_connecting(query, &hearing))
 	{
 		query->outcome = is_read_only(query) ? PGR_OUTCOME_STANDBY : PGR_OUTCOME_PRIMARY;
 		return true;
 	}
-	(void) refused(query, pgr_libpq.error(query->connection),
-				   is_read_only(query) ? PGR_HEARD_READ_ONLY : hearing.heard);
+	(void) refused(query, PQerrorMessage(query->connection), is_read_only(query) ? PGR_HEARD_READ_ONLY : hearing.heard);
 	/* libpq takes our own shutdown() for an act of the server. */
 	if (query->outcome == PGR_OUTCOME_NO_ANSWER && hearing.cut_off[0] != '\0')
 		snprintf(query->problem, sizeof(query->problem), "cannot be reached: the server at %s, does not answer",
@@ -251,9 +251,6 @@ pgr_query_connect(PgrQuery *query, const char *conninfo)
 	query->connection = NULL;
 	query->outcome = PGR_OUTCOME_UNKNOWN;
 	query->sqlstate[0] = query->problem[0] = '\0';
-	if (!pgr_libpq_find())
-		return pgr_fail(query->problem, sizeof(query->problem),
-						"cannot be asked: libpqwalreceiver has not brought libpq along");
 	strlcpy(language, setlocale(LC_MESSAGES, NULL), sizeof(language));
 	(void) setlocale(LC_MESSAGES, "C");
 	connected = connect_in_english(query, conninfo);
@@ -268,76 +265,76 @@ void
 pgr_query_close(PgrQuery *query)
 {
 	if (query->connection != NULL)
-		pgr_libpq.finish(query->connection);
+		PQfinish(query->connection);
 	query->connection = NULL;
 }
 
 void
 pgr_query_server(const PgrQuery *query, char *host, size_t host_size, char *port, size_t port_size)
 {
-	strlcpy(host, pgr_libpq.host(query->connection), host_size);
-	strlcpy(port, pgr_libpq.port(query->connection), port_size);
+	strlcpy(host, PQhost(query->connection), host_size);
+	strlcpy(port, PQport(query->connection), port_size);
 }
 
 static void
-take_rows(const void *result, PgrRow row, void *argument)
+take_rows(const PGresult *result, PgrRow row, void *argument)
 {
-	int columns = Min(pgr_libpq.columns(result), COLUMNS_MAX);
+	int columns = Min(PQnfields(result), COLUMNS_MAX);
 
-	for (int i = 0; row != NULL && i < pgr_libpq.rows(result); i++)
+	for (int i = 0; row != NULL && i < PQntuples(result); i++)
 	{
 		char *values[COLUMNS_MAX];
 
 		for (int column = 0; column < columns; column++)
-			values[column] = pgr_libpq.value(result, i, column);
+			values[column] = PQgetvalue(result, i, column);
 		row(values, argument);
 	}
 }
 
 /* A query that the server refuses is for an operator; no answer at all means that the server is gone. */
 static bool
-take_result(PgrQuery *query, const void *result, PgrRow row, void *argument)
+take_result(PgrQuery *query, const PGresult *result, PgrRow row, void *argument)
 {
-	int status = pgr_libpq.result_status(result);
-	const char *sqlstate = pgr_libpq.result_field(result, 'C');
-	const char *text = pgr_libpq.result_field(result, 'M');
+	ExecStatusType status = PQresultStatus(result);
+	const char *sqlstate = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+	const char *text = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
 
-	if (status == PGR_RESULT_TUPLES_OK)
+	if (status == PGRES_TUPLES_OK)
 		take_rows(result, row, argument);
-	if (status == PGR_RESULT_TUPLES_OK || status == PGR_RESULT_COMMAND_OK)
+	if (status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK)
 		return true;
 	strlcpy(query->sqlstate, sqlstate != NULL ? sqlstate : "", sizeof(query->sqlstate));
 	query->outcome = sqlstate == NULL ? PGR_OUTCOME_NO_ANSWER : pgr_outcome_of_error(sqlstate, "");
 	return pgr_fail(query->problem, sizeof(query->problem), "says: %s",
-					text != NULL ? text : pgr_libpq.error(query->connection));
+					text != NULL ? text : PQerrorMessage(query->connection));
 }
 
 bool
 pgr_query_ask(PgrQuery *query, const char *sql, PgrRow row, void *argument)
 {
-	bool good = pgr_libpq.send(query->connection, sql) == 1;
+	bool good = PQsendQuery(query->connection, sql) == 1;
 
 	while (good)
 	{
-		void *result;
+		PGresult *result;
 
-		if (pgr_libpq.is_busy(query->connection))
+		if (PQisBusy(query->connection))
 		{
-			good = wait_for(query, POLLIN, pgr_now_ms() + ANSWER_LIMIT_MS) != 0 && pgr_libpq.consume(query->connection);
+			good = wait_for(query, POLLIN, pgr_now_ms() + ANSWER_LIMIT_MS) != 0 && PQconsumeInput(query->connection);
 			continue;
 		}
-		result = pgr_libpq.result(query->connection);
+		result = PQgetResult(query->connection);
 		if (result == NULL)
 			return true;
 		good = take_result(query, result, row, argument);
-		pgr_libpq.clear(result);
+		PQclear(result);
 		if (!good)
 			return false;
 	}
 	query->outcome = PGR_OUTCOME_NO_ANSWER;
-	if (pgr_libpq.error(query->connection)[0] == '\0')
+	if (PQerrorMessage(query->connection)[0] == '\0')
 		return pgr_fail(query->problem, sizeof(query->problem), "does not answer in time");
-	return pgr_fail(query->problem, sizeof(query->problem), "does not answer: %s", pgr_libpq.error(query->connection));
+	return pgr_fail(query->problem, sizeof(query->problem), "does not answer: %s", PQerrorMessage(query->connection));
 }
 
 void

@@ -12,13 +12,13 @@
 
 typedef struct PgrQuery
 {
-	void *connection;	   /* libpq's */
-	bool (*is_over)(void); /* nobody waits for the answer any more; may be NULL */
-	bool keeps_password;   /* it is not the nodes' own: no other is tried */
-	bool other_site;	   /* the server is of the cluster that pg_replica.other_cluster names */
-	PgrOutcome outcome;	   /* of the login, or of the last question that failed */
-	char sqlstate[6];	   /* of a failure; empty if the server did not say one */
-	char problem[512];	   /* the same, to be read behind the node's name, with what to do about it */
+	struct pg_conn *connection; /* libpq's PGconn */
+	bool (*is_over)(void);		/* nobody waits for the answer any more; may be NULL */
+	bool keeps_password;		/* it is not the nodes' own: no other is tried */
+	bool other_site;			/* the server is of the cluster that pg_replica.other_cluster names */
+	PgrOutcome outcome;			/* of the login, or of the last question that failed */
+	char sqlstate[6];			/* of a failure; empty if the server did not say one */
+	char problem[512];			/* the same, to be read behind the node's name, with what to do about it */
 } PgrQuery;
 
 /*

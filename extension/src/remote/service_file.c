@@ -12,9 +12,9 @@
 #include <unistd.h>
 
 #include "lib/stringinfo.h"
+#include "libpq-fe.h"
 
 #include "base/text.h"
-#include "remote/libpq.h"
 #include "remote/service_file.h"
 
 #define SERVICE "pg_replica"
@@ -22,7 +22,7 @@
 /* libpq reads a service file in lines of 1024 bytes. */
 #define VALUE_LIMIT 960
 
-typedef PgrLibpqOption Option;
+typedef PQconninfoOption Option;
 
 static int file = -1;
 
@@ -30,7 +30,7 @@ static int file = -1;
 static bool
 is_password(const Option *option)
 {
-	return option->value != NULL && (option->display[0] == '*' || strncmp(option->keyword, "scram_", 6) == 0);
+	return option->val != NULL && (option->dispchar[0] == '*' || strncmp(option->keyword, "scram_", 6) == 0);
 }
 
 static bool
@@ -51,18 +51,18 @@ is_about_service(const Option *option)
 static bool
 write_line(const Option *option)
 {
-	size_t length = strlen(option->value);
+	size_t length = strlen(option->val);
 
-	return length <= VALUE_LIMIT && strchr(option->value, '\n') == NULL &&
-		   (length == 0 || !isspace((unsigned char) option->value[length - 1])) &&
-		   dprintf(file, "%s=%s\n", option->keyword, option->value) > 0;
+	return length <= VALUE_LIMIT && strchr(option->val, '\n') == NULL &&
+		   (length == 0 || !isspace((unsigned char) option->val[length - 1])) &&
+		   dprintf(file, "%s=%s\n", option->keyword, option->val) > 0;
 }
 
 static void
 append_quoted(StringInfo argument, const Option *option)
 {
 	appendStringInfo(argument, " %s='", option->keyword);
-	for (const char *at = option->value; *at != '\0'; at++)
+	for (const char *at = option->val; *at != '\0'; at++)
 		appendStringInfo(argument, *at == '\'' || *at == '\\' ? "\\%c" : "%c", *at);
 	appendStringInfoChar(argument, '\'');
 }
@@ -72,14 +72,13 @@ append_quoted(StringInfo argument, const Option *option)
 static bool
 copy_service(void)
 {
-	Option *options = getenv("PGSERVICE") != NULL ? pgr_libpq.defaults() : NULL;
+	Option *options = getenv("PGSERVICE") != NULL ? PQconndefaults() : NULL;
 	bool good = true;
 
 	for (Option *it = options; good && it != NULL && it->keyword != NULL; it++)
-		if (it->value != NULL && !is_about_service(it) &&
-			(it->compiled == NULL || strcmp(it->value, it->compiled) != 0))
+		if (it->val != NULL && !is_about_service(it) && (it->compiled == NULL || strcmp(it->val, it->compiled) != 0))
 			good = write_line(it);
-	pgr_libpq.free_options(options);
+	PQconninfoFree(options);
 	return good;
 }
 
@@ -87,16 +86,16 @@ static const char *
 move_passwords(char **word)
 {
 	const char *conninfo = strchr(*word, '=') + 1;
-	Option *options = pgr_libpq_find() ? pgr_libpq.parse(conninfo, NULL) : NULL;
+	Option *options = PQconninfoParse(conninfo, NULL);
 	StringInfoData argument;
 	bool good;
 
 	if (options == NULL)
 		return "libpq cannot parse pg_replica.conninfo_options or pg_replica.other_cluster";
 	if (!has_password(options))
-		return pgr_libpq.free_options(options), NULL;
+		return PQconninfoFree(options), NULL;
 	if ((file = memfd_create(SERVICE, 0)) < 0)
-		return pgr_libpq.free_options(options), strerror(errno);
+		return PQconninfoFree(options), strerror(errno);
 
 	initStringInfo(&argument);
 	appendStringInfo(&argument, "%.*sservice=" SERVICE, (int) (conninfo - *word), *word);
@@ -105,12 +104,12 @@ move_passwords(char **word)
 	{
 		if (is_password(it))
 			good = write_line(it);
-		else if (it->value != NULL && is_about_service(it))
-			good = setenv(it->variable, it->value, 1) == 0;
-		else if (it->value != NULL)
+		else if (it->val != NULL && is_about_service(it))
+			good = setenv(it->envvar, it->val, 1) == 0;
+		else if (it->val != NULL)
 			append_quoted(&argument, it);
 	}
-	pgr_libpq.free_options(options);
+	PQconninfoFree(options);
 	*word = argument.data;
 	if (!good || !copy_service() || setenv("PGSERVICEFILE", pgr_sprintf("/proc/self/fd/%d", file), 1) != 0)
 		return "a password in pg_replica.conninfo_options or pg_replica.other_cluster must be one line of at "
