@@ -5,6 +5,7 @@
 #include "postgres.h"
 
 #include "port/pg_crc32c.h"
+#include "utils/varlena.h"
 
 #include "base/text.h"
 
@@ -13,19 +14,13 @@
 bool
 pgr_text_first_of(const char *list, char *out, size_t size)
 {
-	size_t length;
+	char *copy = pstrdup(list != NULL ? list : "");
+	List *all = NIL;
+	bool found = SplitDirectoriesString(copy, ',', &all) && all != NIL && strlcpy(out, linitial(all), size) < size;
 
-	if (list == NULL)
-		return false;
-	list += strspn(list, " \t\"");
-	length = strcspn(list, ",\"");
-	while (length > 0 && (list[length - 1] == ' ' || list[length - 1] == '\t'))
-		length--;
-	if (length == 0 || length >= size)
-		return false;
-	memcpy(out, list, length);
-	out[length] = '\0';
-	return true;
+	list_free_deep(all);
+	pfree(copy);
+	return found;
 }
 
 int
@@ -45,14 +40,9 @@ pgr_text_format_of(const char *text, const char *what)
 int
 pgr_text_to_hex(const uint8 *in, size_t length, char *out)
 {
-	static const char digit[] = "0123456789abcdef";
-
+	out[0] = '\0';
 	for (size_t i = 0; i < length; i++)
-	{
-		out[2 * i] = digit[in[i] >> 4];
-		out[2 * i + 1] = digit[in[i] & 15];
-	}
-	out[2 * length] = '\0';
+		snprintf(out + 2 * i, 3, "%02x", in[i]);
 	return 2 * length;
 }
 

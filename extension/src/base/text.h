@@ -5,13 +5,13 @@
 #ifndef PGR_TEXT_H
 #define PGR_TEXT_H
 
-/* The first entry of a list like "a, b", without blanks and quotes; false if there is none. */
+/* The first entry of a list as the server reads unix_socket_directories; false if there is none. */
 extern bool pgr_text_first_of(const char *list, char *out, size_t size);
 
 /* The format number in the first line of a text file of the host, "pg_replica WHAT NUMBER"; 0: there is none. */
 extern int pgr_text_format_of(const char *text, const char *what);
 
-/* Lower-case hexadecimal; decoding answers -1 for anything else. */
+/* Lower-case hexadecimal; decoding answers -1 for anything else, where hex_decode() would raise an error. */
 extern int pgr_text_to_hex(const uint8 *in, size_t length, char *out);
 extern int pgr_text_from_hex(const char *in, size_t length, uint8 *out, size_t capacity);
 

@@ -1,6 +1,6 @@
 /*
  * settings/auto_conf.c
- *		postgresql.auto.conf, written as ALTER SYSTEM writes it.
+ *		postgresql.auto.conf, with the text that ALTER SYSTEM writes.
  */
 #include "postgres.h"
 
@@ -16,8 +16,6 @@
 
 #include "base/files.h"
 #include "settings/auto_conf.h"
-
-#define TEMPORARY_FILE PG_AUTOCONF_FILENAME ".tmp"
 
 ConfigVariable *
 pgr_auto_conf_read(void)
@@ -76,27 +74,6 @@ append(StringInfo to, const char *name, const char *value)
 	free(escaped);
 }
 
-static void
-replace_file(const char *content)
-{
-	ssize_t length = strlen(content);
-	int fd = BasicOpenFile(TEMPORARY_FILE, O_CREAT | O_RDWR | O_TRUNC);
-
-	if (fd < 0)
-		ereport(ERROR, (errcode_for_file_access(), errmsg("could not open file \"%s\": %m", TEMPORARY_FILE)));
-	errno = 0;
-	if (write(fd, content, length) != length || pg_fsync(fd) != 0)
-	{
-		int saved = errno != 0 ? errno : ENOSPC;
-
-		close(fd);
-		errno = saved;
-		ereport(ERROR, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", TEMPORARY_FILE)));
-	}
-	close(fd);
-	(void) durable_rename(TEMPORARY_FILE, PG_AUTOCONF_FILENAME, ERROR);
-}
-
 static bool
 is_among(const char *name, const PgrNewSetting *settings, int n)
 {
@@ -128,7 +105,8 @@ pgr_auto_conf_write(const ConfigVariable *present, const PgrNewSetting *settings
 {
 	char *content = pgr_auto_conf_text(present, settings, n);
 
-	replace_file(content);
+	if (!pgr_file_write(PG_AUTOCONF_FILENAME, content, strlen(content)))
+		ereport(ERROR, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", PG_AUTOCONF_FILENAME)));
 	pfree(content);
 }
 
