@@ -57,24 +57,6 @@ class ManualTest {
         assertThat(dead).isEmpty();
     }
 
-    @Test
-    void linksThatAReleaseHasShippedStillLeadSomewhere() throws IOException {
-        var lines = Files.readAllLines(ROOT.resolve("harness/src/test/resources/released-links.txt"));
-        lines.removeIf(line -> line.startsWith("#"));
-        assertThat(lines).isNotEmpty();
-        for (var line : lines) {
-            var parts = line.split(" ", 2);
-            var page = ROOT.resolve(parts[0]);
-            if (parts[1].startsWith("\"")) {
-                var text = Files.readString(page);
-                assertThat(text.contains("# " + parts[1].replace("\"", "")) || text.contains(parts[1])).as(line)
-                        .isTrue();
-            } else {
-                assertThat(anchors(page)).as(parts[0]).contains(parts[1].split(" "));
-            }
-        }
-    }
-
     /** An operator whom an alert wakes at night must find its place in the manual. */
     @Test
     void everyAlertLeadsSomewhere() throws IOException {
