@@ -20,6 +20,8 @@ prepare_release_tests() {
 
 release_tests() {
     local argument directories=() only='' action=run
+    # shellcheck disable=SC2034 # For build_former_releases and name_former_releases.
+    RELEASES=("${RELEASES_OF_RELEASE_TESTS[@]}")
     for argument in "$@"; do
         case $argument in
             --only=*) only=${argument#*=} ;;
