@@ -94,6 +94,11 @@ BEGIN
         END LOOP;
     END IF;
     CALL pg_replica.prepare_settings();
+    -- A change of the mode is the way on when commits hang, so its own commits wait for no standby.
+    IF name = 'pg_replica.sync_mode' THEN
+        SET LOCAL pg_replica.allow_weaker_commit = on;
+        SET LOCAL synchronous_commit = local;
+    END IF;
     COMMIT;
 
     SET TRANSACTION ISOLATION LEVEL READ COMMITTED, READ WRITE;
@@ -122,6 +127,10 @@ BEGIN
         RAISE invalid_parameter_value USING
             MESSAGE = format('%s: refused: %s', current_setting('pg_replica.node_name'), cause),
             DETAIL = 'Nothing has changed.';
+    END IF;
+    IF name = 'pg_replica.sync_mode' THEN
+        SET LOCAL pg_replica.allow_weaker_commit = on;
+        SET LOCAL synchronous_commit = local;
     END IF;
     COMMIT;
 

@@ -14,6 +14,7 @@
 
 #include "miscadmin.h"
 #include "storage/lwlock.h"
+#include "utils/builtins.h"
 #include "utils/guc.h"
 
 #include "assistant/assistant.h"
@@ -24,6 +25,17 @@
 #define NAMES "synchronous_standby_names"
 #define GENERATION "pg_replica.sync_generation"
 
+/* PostgreSQL cannot wait for one of the nodes and for a backup server as well. */
+static void
+warn_of_replacing(const char *former)
+{
+	if (former[0] != '\0' && !pgr_sync_names_a_node(former))
+		ereport(WARNING, (errmsg("pg_replica replaces synchronous_standby_names = %s", quote_literal_cstr(former)),
+						  errdetail("Commits no longer wait for the standbys that it lists."),
+						  errhint("To keep it, set pg_replica.sync_mode = off on all nodes, and then set it again with "
+								  "ALTER SYSTEM. A failover can then lose commits.")));
+}
+
 /*
  * write_settings
  *		The text comes before its generation, so that a process has read the
@@ -33,6 +45,7 @@ static uint32
 write_settings(const char *text, uint32 last_generation)
 {
 	ConfigVariable *present;
+	const char *former;
 	uint32 generation = last_generation;
 	char number[16];
 	PgrNewSetting settings[] = {{NAMES, text}, {GENERATION, number}};
@@ -46,6 +59,8 @@ write_settings(const char *text, uint32 last_generation)
 	snprintf(number, sizeof(number), "%u", generation);
 	pgr_auto_conf_write(present, settings, lengthof(settings));
 	LWLockRelease(AutoFileLock);
+	former = pgr_conf_value(present, NAMES);
+	warn_of_replacing(former != NULL ? former : pgr_sync_names());
 	FreeConfigVariables(present);
 	return generation;
 }

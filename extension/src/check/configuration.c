@@ -25,6 +25,7 @@
 #include "http/http.h"
 #include "node/sync_setting.h"
 #include "peers/auth.h"
+#include "settings/auto_conf.h"
 #include "state/identity.h"
 
 static struct
@@ -262,6 +263,24 @@ check_server(PgrProblems *problems)
 						"Set it to a role with the attribute REPLICATION.", "it is not set");
 }
 
+#define KEEP_NAMES "To keep it for a standby outside the cluster, set pg_replica.sync_mode = off on all nodes."
+
+/* Whoever has chosen no mode may still rely on a line that postgresql.auto.conf overrides. */
+static void
+check_replaced_names(PgrProblems *problems)
+{
+	ConfigVariable *lines = pgr_conf_files_read();
+
+	for (ConfigVariable *line = lines; line != NULL; line = line->next)
+		if (line->name != NULL && pg_strcasecmp(line->name, "synchronous_standby_names") == 0 &&
+			pgr_sync_is_by_hand(line->value))
+			pgr_problem_add(
+				problems, false, "synchronous_standby_names", line->value,
+				psprintf("Remove it from %s. " KEEP_NAMES " Then set it again with ALTER SYSTEM.", line->filename),
+				"pg_replica has replaced it, so commits do not wait for the standbys that it lists");
+	FreeConfigVariables(lines);
+}
+
 static void
 check_synchronous(PgrProblems *problems, const PgrConfig *config)
 {
@@ -280,7 +299,7 @@ check_synchronous(PgrProblems *problems, const PgrConfig *config)
 	{
 		if (pgr_sync_is_by_hand(value))
 			pgr_problem_add(problems, false, "synchronous_standby_names", value,
-							psprintf("On all nodes, ALTER SYSTEM SET pg_replica.sync_mode = quorum, and reload. For "
+							psprintf("On all nodes, ALTER SYSTEM SET pg_replica.sync_mode = auto, and reload. For "
 									 "asynchronous replication, remove it from %s instead. Keep it only for a standby "
 									 "outside the cluster.",
 									 pgr_setting_source("synchronous_standby_names")),
@@ -288,12 +307,15 @@ check_synchronous(PgrProblems *problems, const PgrConfig *config)
 		return;
 	}
 	if (names->source == PGC_S_ARGV)
-		pgr_problem_add(problems, true, "synchronous_standby_names", value, "Take it off the server's command line.",
+		pgr_problem_add(problems, true, "synchronous_standby_names", value,
+						"Take it off the server's command line. " KEEP_NAMES,
 						"the command line wins over what pg_replica sets");
-	else if (value[0] != '\0' && pgr_sync_generation == 0)
+	else if (pgr_sync_is_by_hand(value))
 		pgr_problem_add(problems, false, "synchronous_standby_names", value,
-						"Remove it: pg_replica.sync_mode decides whom commits wait for.",
+						"Remove it: pg_replica.sync_mode decides whom commits wait for. " KEEP_NAMES,
 						"it is set, and pg_replica will replace it in postgresql.auto.conf");
+	else if (pgr_find_setting("pg_replica.sync_mode")->source == PGC_S_DEFAULT)
+		check_replaced_names(problems);
 }
 
 /* Moves what stops the node to the front, in the order found. */

@@ -11,7 +11,6 @@
 #include "miscadmin.h"
 
 #include "check/differences.h"
-#include "fence/sync_readers.h"
 #include "settings/compared.h"
 #include "state/extension_files.h"
 #include "state/facts.h"
@@ -219,28 +218,12 @@ report_extensions(PgrReport *to, const PgrCompany *company)
 	return 1;
 }
 
-/* For pgr_sync_mode_meant(): a server without the setting keeps its mode until all nodes have none. */
-static void
-note_sync_modes(const PgrCompany *company)
-{
-	for (int i = 0; i < company->n; i++)
-	{
-		const char *mode = pgr_fact_find(company->nodes[i].facts, "pg_replica.sync_mode");
-
-		if (mode != NULL && strcmp(mode, "off") != 0)
-			return;
-	}
-	if (company->n > 1)
-		pg_atomic_write_u32(&pgr_sync->others_are_off, 1);
-}
-
 void
 pgr_report_differences(PgrReport *to, const PgrCompany *company)
 {
 	int differ = report_settings(to, company) + report_hba(to, company) + report_extensions(to, company);
 	StringInfoData compared;
 
-	note_sync_modes(company);
 	initStringInfo(&compared);
 	for (int i = 0; i < company->n; i++)
 		appendStringInfo(&compared, "%s%s", i == 0 ? "" : ", ", company->nodes[i].node);

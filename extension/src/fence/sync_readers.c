@@ -35,8 +35,8 @@ static GucStringCheckHook original_check = NULL;
 static GucStringAssignHook original_assign = NULL;
 
 /* "n3_i7_t2", as the cluster's own text has them. */
-static bool
-names_a_receiver(const char *text)
+bool
+pgr_sync_names_a_node(const char *text)
 {
 	for (const char *at = strstr(text, "_i"); at != NULL; at = strstr(at + 1, "_i"))
 	{
@@ -52,7 +52,7 @@ names_a_receiver(const char *text)
 bool
 pgr_sync_is_by_hand(const char *text)
 {
-	return text[0] != '\0' && (pgr_sync_generation == 0 || !names_a_receiver(text));
+	return text[0] != '\0' && (pgr_sync_generation == 0 || !pgr_sync_names_a_node(text));
 }
 
 bool
@@ -64,7 +64,7 @@ pgr_sync_lets_pass(void)
 uint64
 pgr_sync_stamp(uint32 generation, const char *text)
 {
-	return (uint64) generation << 32 | pgr_text_checksum(text, names_a_receiver(text) ? strlen(text) : 0);
+	return (uint64) generation << 32 | pgr_text_checksum(text, pgr_sync_names_a_node(text) ? strlen(text) : 0);
 }
 
 static PgrSyncReader *

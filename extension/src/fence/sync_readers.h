@@ -41,9 +41,6 @@ typedef struct PgrSyncShared
 	PgrSyncReader postmaster;
 	PgrSyncReader checkpointer;
 	pg_atomic_uint32 lets_pass; /* the checkpointer has read that commits wait for nobody */
-
-	/* check() has seen pg_replica.sync_mode = off on all other nodes that it could ask */
-	pg_atomic_uint32 others_are_off;
 } PgrSyncShared;
 
 extern PgrSyncShared *pgr_sync;
@@ -62,7 +59,8 @@ extern void pgr_sync_enter(const char *application_name);
 
 /* Another hand's text that names no WAL receiver of a node has the stamp of an empty one. */
 extern uint64 pgr_sync_stamp(uint32 generation, const char *text);
-extern const char *pgr_sync_names(void);			 /* in force in this process */
+extern const char *pgr_sync_names(void); /* in force in this process */
+extern bool pgr_sync_names_a_node(const char *text);
 extern bool pgr_sync_is_by_hand(const char *text);	 /* an operator's own, and not empty */
 extern bool pgr_sync_lets_pass(void);				 /* the server has read that commits wait for nobody */
 extern PgrSyncReader *pgr_sync_reader_of(pid_t pid); /* of a walsender, or NULL */

@@ -108,9 +108,8 @@ static void
 refuse_standby_names(const char *why)
 {
 	REFUSE(errmsg(NAMES " is set in %s, and %s", source_of(NAMES), why),
-		   errhint("Remove it there, and reload. For synchronous replication between the nodes, first write " MODE
-				   " = quorum into postgresql.conf on all servers. If it names a standby outside the cluster, "
-				   "set it again after the restart."));
+		   errhint("Remove it there, and reload: " MODE " decides whether commits wait for other nodes. If it names a "
+				   "standby outside the cluster, set " MODE " = off, and set it again after the restart."));
 }
 
 /* A server archives its last WAL segment when it stops, and a new server's has the name of the cluster's first one. */
@@ -153,7 +152,7 @@ pgr_migration_prepare(PgrInstallation *it, bool founds)
 		if (SyncRepConfig != NULL && SyncRepConfig->num_sync > (it->config.n_nodes - 1) / 2)
 			it->sync.standbys = SyncRepConfig->num_sync;
 	}
-	it->sync_mode = own != NULL ? own : it->sync.mode != NULL ? it->sync.mode : "off";
+	it->sync_mode = own != NULL ? own : it->sync.mode != NULL ? it->sync.mode : "auto";
 	if (pg_strcasecmp(it->sync_mode, "off") == 0)
 	{
 		it->sync_mode = "off";
@@ -162,16 +161,15 @@ pgr_migration_prepare(PgrInstallation *it, bool founds)
 			strchr(names, '*') == NULL &&
 			!(it->has_primary && it->sync.names != NULL && strcmp(names, it->sync.names) == 0))
 			refuse_standby_names("commits would wait forever, because nodes stream under other names");
-		return;
 	}
-	if (pgr_find_setting(NAMES)->source == PGC_S_ARGV)
+	else if (pgr_find_setting(NAMES)->source == PGC_S_ARGV)
 		refuse_standby_names("pg_replica cannot replace it there");
 	/* A new server copies all settings of a running cluster (copied_files.c). */
 	if (it->has_primary && !RecoveryInProgress())
 		return;
-	if (own == NULL)
+	if (own == NULL && strcmp(it->sync_mode, "auto") != 0)
 		pgr_install_want(it, MODE, it->sync_mode);
-	if (it->sync.standbys == 0 || standbys != NULL)
+	if (strcmp(it->sync_mode, "off") == 0 || it->sync.standbys == 0 || standbys != NULL)
 		return;
 	if (pgr_sync_standbys_are_wrong(it->config.n_nodes, it->witness, it->sync.standbys, why, sizeof(why)))
 		REFUSE(errmsg("synchronous commits wait for %d standbys, but %s", it->sync.standbys, why),
@@ -195,10 +193,9 @@ note_synchronous(const PgrInstallation *it, StringInfo text)
 						 it->sync_mode);
 	}
 	else if (it->sync.mode != NULL && strcmp(it->sync.mode, "off") != 0)
-		appendStringInfo(text, "* The primary is synchronous today, but " MODE " is off in %s.\n", source_of(MODE));
-	else if (it->sync.mode == NULL && RecoveryInProgress())
-		appendStringInfo(text,
-						 "* The primary could not be asked whether it is synchronous. If it is, set " MODE " in %s.\n",
+		appendStringInfo(text, "* The primary will be synchronous, but " MODE " is off in %s.\n", source_of(MODE));
+	if (it->sync.mode == NULL && configured(MODE) == NULL && RecoveryInProgress())
+		appendStringInfo(text, "* The primary could not be asked for its " MODE ". If it has one, set that in %s.\n",
 						 ConfigFileName);
 }
 

@@ -31,10 +31,14 @@
 	" pg_catalog.current_setting('pg_replica.facts', true) FROM pg_catalog.pg_control_system()" \
 	" WHERE pg_catalog.current_setting('pg_replica.witness', true) IS DISTINCT FROM 'on'"
 
-/* A founder that has not loaded its new settings yet is synchronous if it lists standbys. */
-#define SYNC                                                                                                           \
-	"SELECT coalesce(nullif(pg_catalog.lower(pg_catalog.current_setting('pg_replica.sync_mode', true)), ''),"          \
-	" CASE names WHEN '' THEN 'off' ELSE 'quorum' END), pg_catalog.current_setting('pg_replica.sync_standbys', true)," \
+/* The mode that was chosen there.  A founder that has not loaded its new settings yet gets quorum if it lists standbys.
+ */
+#define SYNC                                                                                            \
+	"SELECT CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_settings WHERE name = 'pg_replica.sync_mode'"   \
+	" AND source = 'default') THEN 'auto' ELSE"                                                         \
+	" coalesce(nullif(pg_catalog.lower(pg_catalog.current_setting('pg_replica.sync_mode', true)), '')," \
+	" CASE names WHEN '' THEN 'auto' ELSE 'quorum' END) END,"                                           \
+	" pg_catalog.current_setting('pg_replica.sync_standbys', true),"                                    \
 	" names FROM pg_catalog.current_setting('synchronous_standby_names') names"
 
 #define IN_CLEAR                                                                          \

@@ -137,7 +137,7 @@ describe_sync_mode(const PgrInstallation *it)
 		return "";
 	return "Replication is asynchronous: pg_replica.sync_mode = off. A failover can lose the last commits. To lose "
 		   "none,\n"
-		   "set it to quorum with pg_replica.set() when the cluster runs.\n\n";
+		   "set it to auto with pg_replica.set() when the cluster runs.\n\n";
 }
 
 /*

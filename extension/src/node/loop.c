@@ -248,13 +248,12 @@ tell_who_waits_to_start(PgrLoop *loop)
 static void
 tell_settings(PgrLoop *loop)
 {
-	int sync_mode = pgr_sync_mode_meant();
 	char why[128];
 
-	if (loop->broken || (loop->sync_mode == sync_mode && loop->sync_standbys == pgr_sync_standbys &&
+	if (loop->broken || (loop->sync_mode == pgr_sync_mode && loop->sync_standbys == pgr_sync_standbys &&
 						 loop->mismatch_allowed == pgr_allow_collation_mismatch))
 		return;
-	loop->sync_mode = sync_mode;
+	loop->sync_mode = pgr_sync_mode;
 	loop->sync_standbys = pgr_sync_standbys;
 	loop->mismatch_allowed = pgr_allow_collation_mismatch;
 	if (pgr_sync_standbys_are_wrong(pgr_node_count(), pgr_witness, pgr_sync_standbys, why, sizeof(why)))

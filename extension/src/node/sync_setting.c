@@ -45,42 +45,6 @@ pgr_sync_standbys_are_wrong(int n_nodes, bool witness, int standbys, char *why, 
 }
 
 /*
- * pgr_sync_mode_meant
- *		The setting gets lost on one server by a misspelled name, a template or
- *		ALTER SYSTEM RESET ALL.  Nobody has asked for weaker commits then, so the
- *		former mode stays until the other nodes have none either.
- */
-int
-pgr_sync_mode_meant(void)
-{
-	static struct config_generic *setting;
-	static int former;
-	static bool logged;
-	bool others_are_off = pg_atomic_exchange_u32(&pgr_sync->others_are_off, 0) != 0;
-
-	if (setting == NULL)
-	{
-		const char *names = pgr_sync_names();
-
-		setting = pgr_find_setting("pg_replica.sync_mode");
-		former = names[0] != '\0' && !pgr_sync_is_by_hand(names) ? PGR_SYNC_QUORUM : PGR_SYNC_OFF;
-	}
-	if (setting->source != PGC_S_DEFAULT || others_are_off)
-	{
-		former = pgr_sync_mode;
-		logged = false;
-	}
-	else if (former != PGR_SYNC_OFF && !logged)
-	{
-		ereport(LOG,
-				(errmsg("pg_replica.sync_mode is not set here, and commits go on waiting while other nodes set it"),
-				 errhint("Set it again, or set it to off.")));
-		logged = true;
-	}
-	return former;
-}
-
-/*
  * rounds_with
  *		How often the process has read the setting with this stamp, up to the number that the core waits
  *		for.

@@ -41,9 +41,6 @@ typedef struct PgrSyncReading
 extern void pgr_sync_want(const char *text, bool again);
 extern const char *pgr_sync_wanted(void);
 
-/* pg_replica.sync_mode, as the core is to be told. */
-extern int pgr_sync_mode_meant(void);
-
 extern void pgr_sync_look(PgrSyncReading *out);
 extern bool pgr_sync_looks_the_same(const PgrSyncReading *a, const PgrSyncReading *b);
 

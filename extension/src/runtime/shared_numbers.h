@@ -105,7 +105,8 @@ typedef enum PgrSyncMode
 {
 	PGR_SYNC_OFF = 0,
 	PGR_SYNC_QUORUM = 1,
-	PGR_SYNC_QUORUM_AVAILABLE = 2
+	PGR_SYNC_QUORUM_AVAILABLE = 2,
+	PGR_SYNC_AUTO = 3
 } PgrSyncMode;
 
 typedef enum PgrTask

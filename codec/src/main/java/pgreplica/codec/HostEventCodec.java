@@ -129,6 +129,7 @@ public final class HostEventCodec {
             case SyncMode.OFF -> SyncWish.Mode.OFF;
             case SyncMode.QUORUM -> SyncWish.Mode.QUORUM;
             case SyncMode.QUORUM_AVAILABLE -> SyncWish.Mode.QUORUM_AVAILABLE;
+            case SyncMode.AUTO -> SyncWish.Mode.AUTO;
             default -> throw new Malformed("unknown sync mode " + mode);
         }, in.number());
     }
@@ -138,6 +139,7 @@ public final class HostEventCodec {
             case OFF -> SyncMode.OFF;
             case QUORUM -> SyncMode.QUORUM;
             case QUORUM_AVAILABLE -> SyncMode.QUORUM_AVAILABLE;
+            case AUTO -> SyncMode.AUTO;
         });
         out.u32(sync.standbys());
     }

@@ -78,6 +78,7 @@ public final class SharedNumbers {
         int OFF = 0;
         int QUORUM = 1;
         int QUORUM_AVAILABLE = 2;
+        int AUTO = 3;
     }
 
     /** The shutdown mode with which a restart begins. */

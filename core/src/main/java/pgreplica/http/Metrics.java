@@ -12,7 +12,7 @@ final class Metrics {
 
     static Answer of(Facts facts) {
         var metrics = new Metrics();
-        metrics.info(facts.names());
+        metrics.info(facts.names(), facts.table("status").first("sync_mode"));
         metrics.server(facts.server());
         // The published state of consensus counts only while the node worker is alive to update it.
         metrics.consensus(facts.worker().alive() ? facts.table("status") : Table.NONE);
@@ -26,10 +26,12 @@ final class Metrics {
         return new Answer(200, "text/plain; version=0.0.4; charset=utf-8", "", metrics.out.toString());
     }
 
-    private void info(Facts.Names names) {
+    /** @param inEffect the sync mode in effect; empty until the node worker has published it */
+    private void info(Facts.Names names, String inEffect) {
+        String mode = inEffect.isEmpty() ? names.syncMode() : inEffect;
         begin("info", "Which node this is, and what runs there.");
         sample("info", label("node", names.node()) + "," + label("version", names.version()) + ","
-                + label("server_version", names.serverVersion()) + "," + label("sync_mode", names.syncMode()), "1");
+                + label("server_version", names.serverVersion()) + "," + label("sync_mode", mode), "1");
     }
 
     private void server(Facts.Server server) {

@@ -5,6 +5,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -13,6 +14,7 @@ import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Predicate;
 import java.util.function.ToIntFunction;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
 import pgreplica.harness.run.LoopDisk;
@@ -167,7 +169,7 @@ public final class Cluster implements AutoCloseable {
         return Await.value(which + " is the primary", PRIMARY_LIMIT, () -> primary().filter(wanted), this::describe);
     }
 
-    /** Waits until there is one primary and all others stream; with plain servers, until all accept connections. */
+    /** Waits until there is one primary whose standbys all stream and count; plain servers must take sessions. */
     public Cluster awaitWhole() {
         if (blueprint.options().plain()) {
             nodes.forEach(node -> node.awaitAccepting(PRIMARY_LIMIT));
@@ -189,13 +191,27 @@ public final class Cluster implements AutoCloseable {
 
     /** Every look costs the servers a process, so the node that is likely to be the last is asked first. */
     public boolean isWhole() {
-        int primaries = 0;
+        var primaries = new ArrayList<NodeStatus>();
         for (var node : nodes.reversed()) {
             var status = node.status();
-            if (status.isWritable()) primaries++;
+            if (status.isWritable()) primaries.add(status);
             else if (!status.isStreamingStandby()) return false;
         }
-        return primaries == 1;
+        return primaries.size() == 1 && countsAllStandbys(primaries.getFirst());
+    }
+
+    /** In a synchronous mode, a standby that streams can take over only once it is in the sync set. */
+    private boolean countsAllStandbys(NodeStatus primary) {
+        var state = primary.extension().map(told -> told.columns().get("sync_state")).orElse("");
+        if (state.isEmpty() || nodes.size() == 1) return true;
+        var quorum = Pattern.compile("ANY (\\d+) ").matcher(state);
+        if (!quorum.lookingAt() || Integer.parseInt(quorum.group(1)) < (voters.size() - 1) / 2) return false;
+        try {
+            return node(primary.name()).sql("select application_name from pg_stat_replication").column(0).stream()
+                    .filter(name -> state.contains('"' + name + '"')).count() >= nodes.size() - 1;
+        } catch (HarnessException gone) {
+            return false;
+        }
     }
 
     /** Makes the extension, and the table that writers write to, on the primary. */

@@ -177,9 +177,9 @@ public final class ClusterBuilder {
         return this;
     }
 
-    /** "off", "quorum" or "quorum_available". */
+    /** "off", "quorum", "quorum_available", or "auto", which leaves the build's default. */
     public ClusterBuilder syncMode(String mode) {
-        return set("pg_replica.sync_mode", mode);
+        return mode.equals("auto") ? this : set("pg_replica.sync_mode", mode);
     }
 
     /** An amount of WAL is meant for PostgreSQL's default size of a segment. */
@@ -242,13 +242,15 @@ public final class ClusterBuilder {
         }
         boolean production = ProductionSetup.IS_WANTED && !plain;
         if (production)
-            ProductionSetup.settings(home != null ? home : Homes.ofName(name), count).forEach(settings::putIfAbsent);
+            ProductionSetup.settings(home != null ? home : Homes.ofName(name)).forEach(settings::putIfAbsent);
         var cluster = create(cloned || plain || production ? 1 : count);
         try {
             if (production) ProductionSetup.beforeStart(cluster);
             cluster.startAll();
             cluster.awaitWhole();
             cluster.prepareLedger();
+            // Only now can the primary be asked whom commits wait for.
+            cluster.awaitWhole();
             if (production) ProductionSetup.afterStart(cluster);
             return cluster;
         } catch (RuntimeException failure) {

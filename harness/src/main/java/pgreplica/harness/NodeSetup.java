@@ -98,7 +98,6 @@ final class NodeSetup {
         settings.put("pg_replica.state_dir", files.state().toString());
         settings.put("pg_replica.replication_user", Blueprint.REPLICATION);
         settings.put("pg_replica.passfile", files.passfile().toString());
-        settings.put("pg_replica.sync_mode", "off");
         settings.put("pg_replica.trace_file", files.trace().toString());
     }
 

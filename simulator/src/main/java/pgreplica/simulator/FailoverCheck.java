@@ -5,7 +5,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.ToLongFunction;
-import pgreplica.node.message.SyncWish;
 import pgreplica.simulator.History.Commit;
 
 /**
@@ -43,7 +42,7 @@ final class FailoverCheck {
         if (byTimeline.containsKey(timeline)) return;
         byTimeline.put(timeline, new Verdict(host, loss(host).or(() -> lossOfOtherSite(host)), priority(host)));
         promoted.add(host);
-        boolean quorum = world.sync.mode() == SyncWish.Mode.QUORUM && !history.reconfigures && !history.hadSlowDisks()
+        boolean quorum = world.isStrict() && !history.reconfigures && !history.hadSlowDisks()
                 && !history.stillCounts(history.lossAllowedMillis);
         long standbys = world.hosts.stream().filter(other -> other != host && !other.witness
                 && (other.powered || world.isRecent(other.history.poweredMillis, 3 * history.timeoutMillis()))).count();

@@ -273,7 +273,7 @@ final class Host {
         }
         session = Optional.of(new Session());
         limits = ownLimits.orElse(new Limits(5000, world.maxFailoverLagBytes, world.lastPrimaryWaitMillis));
-        var sync = witness && ownLimits.isPresent() ? SyncWish.OFF : world.sync;
+        var sync = witness && ownLimits.isPresent() ? new SyncWish(SyncWish.Mode.AUTO, 0) : world.sync;
         learn(sync);
         // Wall clocks may show anything: they are for people's eyes only.
         var settings = new Settings(id, known, knownTimeoutMillis, knownPriority, limits.graceMillis(),

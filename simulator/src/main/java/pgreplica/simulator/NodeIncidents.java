@@ -29,7 +29,7 @@ final class NodeIncidents {
 
     void happen() {
         var possible = new ArrayList<Runnable>();
-        if (world.sync.mode() == SyncWish.Mode.QUORUM)
+        if (world.isStrict())
             possible.add(standbys.size() > 1 ? this::failOverBesideRefusedLogins : this::restartWithUnconfirmedCommits);
         if (world.sync.mode() == SyncWish.Mode.OFF && standbys.size() > 1)
             possible.add(this::returnBesideOtherLibraries);

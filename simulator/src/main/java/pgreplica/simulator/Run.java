@@ -61,6 +61,7 @@ final class Run implements Story {
         return switch (dice.below(5)) {
             case 0, 1 -> SyncWish.OFF;
             case 2 -> new SyncWish(SyncWish.Mode.QUORUM_AVAILABLE, standbys);
+            case 3 -> new SyncWish(SyncWish.Mode.AUTO, standbys);
             default -> new SyncWish(SyncWish.Mode.QUORUM, standbys);
         };
     }

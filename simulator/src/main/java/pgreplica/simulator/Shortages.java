@@ -6,7 +6,6 @@ import pgreplica.base.Lsn;
 import pgreplica.base.SharedNumbers.Failure;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.message.Event;
-import pgreplica.node.message.SyncWish;
 
 /** Two shortages that the core has to judge in a cluster that was well: room for WAL, and a setting that is too low. */
 final class Shortages {
@@ -62,7 +61,7 @@ final class Shortages {
     /** Judged by the machines, not by what the core has heard. The end of an earlier fault may have booted one. */
     private boolean commitsNeed(Host slow, List<Host> down) {
         int needed = primary.postgres.sync.readers.standbys();
-        if (world.sync.mode() == SyncWish.Mode.QUORUM && !world.history.reconfigures)
+        if (world.isStrict() && !world.history.reconfigures)
             needed = Math.max(needed, world.history.standbysNeeded);
         return needed > standbys.stream().filter(host -> host != slow && (host.powered || !down.contains(host)))
                 .count();

@@ -20,7 +20,8 @@ final class Site implements Story {
         world = new World(seed, dice.chance(0.8) ? 3 : 5, traces, trace);
         var mode = dice.chance(0.65) ? SyncWish.Mode.OFF
                 : dice.oneOf(List.of(SyncWish.Mode.QUORUM, SyncWish.Mode.QUORUM_AVAILABLE));
-        world.sync = new SyncWish(mode, 0);
+        boolean unset = mode != SyncWish.Mode.OFF && new Dice(seed, "default").chance(0.5);
+        world.sync = new SyncWish(unset ? SyncWish.Mode.AUTO : mode, 0);
         world.tellsWrites = true;
         world.tellsStarts = true;
         world.hostsRest = dice.chance(0.5);

@@ -122,6 +122,12 @@ final class World {
         return Math.min(Math.max(sync.standbys(), Math.max((present() - 1) / 2, 1)), dataNodes() - 1);
     }
 
+    /** Whether commits of the complete cluster wait for missing standbys, as docs/durability.md has it. */
+    boolean isStrict() {
+        if (sync.mode() != SyncWish.Mode.AUTO) return sync.mode() == SyncWish.Mode.QUORUM;
+        return dataNodes() > 2 * Math.max((present() - 1) / 2, 1);
+    }
+
     private int dataNodes() {
         return (int) hosts.stream().filter(host -> host.present && !host.witness).count();
     }

@@ -2,7 +2,6 @@ package pgreplica.simulator;
 
 import java.util.List;
 import java.util.Optional;
-import pgreplica.node.message.SyncWish;
 
 /** Checks that commits are acknowledged, also while faults last, unless an {@link Excuse} holds (P11). */
 final class WritesCheck {
@@ -88,7 +87,7 @@ final class WritesCheck {
     }
 
     private Optional<Excuse> inSynchronousMode(Host primary, List<Host> healthy) {
-        boolean quorum = world.sync.mode() == SyncWish.Mode.QUORUM;
+        boolean quorum = world.isStrict();
         long copies = world.hosts.stream().filter(host -> host.present && !host.witness).count();
         boolean degraded = history.degradedForMillis >= 3L * primary.knownTimeoutMillis
                 || history.successorServedWithFewer;

@@ -72,11 +72,10 @@ class InstallTest extends OnMachines {
         offerPackage();
         var readme = Readme.installation();
         var asWitness = Recipe.blocksIn("install.md", "Two servers and a witness").getFirst().getFirst();
-        var settings = readme.settings().stream().map(line -> line.replace("= quorum", "= quorum_available")).toList();
         for (var machine : machines) {
             makeDebiansCertificate(machine);
             installPackage(machine, readme.install());
-            append(machine, "postgresql.conf", settings);
+            append(machine, "postgresql.conf", readme.settings());
         }
         var db2 = machines.get(1);
         var db3 = machines.get(2);

@@ -39,7 +39,7 @@ class TutorialTest extends OnMachines {
         installPackage(machine, install.getLast());
 
         createCluster();
-        assertOutput("3. Turn on synchronous replication");
+        awaitOutput("3. See that commits wait for a standby");
         var application = step("4. Start an application");
         asPostgres(machine, application.get(0));
         var pid = asPostgres(machine, "cat >/tmp/application <<'END'\n" + application.get(1)

@@ -76,22 +76,28 @@ class OutageRecipesTest {
     @Test
     @Guards(P11)
     void synchronousStandbysAreLockedOut() throws IOException {
-        n1.sql("call pg_replica.set('pg_replica.sync_mode', 'quorum')");
         var first = commitWithoutStandbys("first");
         awaitOutput(HANG, n1);
         follow(REFUSED, 0, n1);
         first.join();
 
         var second = commitWithoutStandbys("second");
-        for (var node : cluster.nodes()) follow(HANG, 1, node);
+        follow(HANG, 1, n1);
         second.join();
         follow(REFUSED, 0, n1);
-        for (var node : cluster.nodes()) follow(HANG, 2, node);
         awaitSynchronousStandbys();
-        for (var node : cluster.nodes()) {
-            awaitAnswer(node, "show pg_replica.sync_mode", "quorum");
-            awaitAnswer(node, "show pg_replica.share_settings", "on");
-        }
+        follow(HANG, 2, n1);
+        for (var node : cluster.nodes()) awaitAnswer(node, "show pg_replica.sync_mode", "auto");
+
+        n1.sql("call pg_replica.set('pg_replica.sync_mode', 'quorum')");
+        var third = commitWithoutStandbys("third");
+        follow(HANG, 3, n1);
+        third.join();
+        follow(REFUSED, 0, n1);
+        follow(HANG, 4, n1);
+        awaitSynchronousStandbys();
+        awaitAnswer(n1, "show pg_replica.sync_mode", "quorum");
+        awaitAnswer(n1, "show pg_replica.share_settings", "on");
     }
 
     /** Locks the standbys out, and returns a commit that waits for them. */

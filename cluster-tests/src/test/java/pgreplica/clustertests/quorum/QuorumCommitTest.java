@@ -262,25 +262,19 @@ class QuorumCommitTest {
             reload(primary, "alter system reset pg_replica.sync_mode");
             awaitNames(cluster, primary, "ANY 1 (");
             cluster.awaitWhole();
-            onlyAllServersTogetherDropTheMode(cluster, primary);
+            aLostModeIsSynchronous(cluster, primary);
         }
     }
 
-    /** The line gets lost on the primary, here by a slip of the finger. */
-    private static void onlyAllServersTogetherDropTheMode(Cluster cluster, Node primary) throws Exception {
-        long mark = primary.logMark();
-        misspellTheMode(primary);
-        primary.awaitLog("pg_replica.sync_mode is not set here", mark, LIMIT);
+    /** The line gets lost on all servers, here by a slip of the finger. */
+    private static void aLostModeIsSynchronous(Cluster cluster, Node primary) throws Exception {
+        for (var node : cluster.nodes()) misspellTheMode(node);
+        Await.condition("the mode is the default", LIMIT,
+                () -> primary.sql("show pg_replica.sync_mode").single().equals("auto"), cluster::describe);
         receivers(cluster, primary, "STOP");
         var waiting = SentStatement.send(primary, "create table waited_again (i int)").awaitWaiting();
         receivers(cluster, primary, "CONT");
         assertThat(waiting.await()).isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
-
-        for (var standby : cluster.others(primary)) misspellTheMode(standby);
-        Await.condition("commits wait for nobody", LIMIT, () -> {
-            primary.sql("select from pg_replica.check()");
-            return primary.sql("show synchronous_standby_names").single().isEmpty();
-        }, cluster::describe);
     }
 
     private static void misspellTheMode(Node node) throws Exception {

@@ -30,7 +30,7 @@ class ZoneLayoutsTest {
     @Guards({P3, P11})
     void threeZones() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
-            setUp(cluster, "Three zones", 1, "a", "b", "c");
+            setUp(cluster, 1, "a", "b", "c");
             loseAndGoOn(cluster, List.of(cluster.awaitPrimary()));
         }
     }
@@ -39,7 +39,7 @@ class ZoneLayoutsTest {
     @Guards({P3, P11})
     void fiveNodesInThreeZones() throws IOException {
         try (var cluster = Cluster.of(5).start()) {
-            setUp(cluster, "Three zones", 2, "a", "a", "b", "b", "c");
+            setUp(cluster, 2, "a", "a", "b", "b", "c");
             loseAndGoOn(cluster, pairOfThePrimary(cluster));
         }
     }
@@ -48,7 +48,7 @@ class ZoneLayoutsTest {
     @Guards({P3, P11})
     void twoDataCentersAndAWitness() throws IOException {
         try (var cluster = Cluster.of(5).layout(Layout.WITNESS).start()) {
-            setUp(cluster, "Two data centers and a witness", 2, "a", "a", "b", "b", "c");
+            setUp(cluster, 2, "a", "a", "b", "b", "c");
             loseAndGoOn(cluster, pairOfThePrimary(cluster));
         }
     }
@@ -56,12 +56,13 @@ class ZoneLayoutsTest {
     @Test
     @Guards({P3, P11})
     void twoDataCentersAlone() throws IOException {
-        try (var cluster = Cluster.of(5).syncMode("quorum").start()) {
+        try (var cluster = Cluster.of(5).start()) {
             var main = cluster.nodes().subList(0, 3);
             var smaller = cluster.nodes().subList(3, 5);
             nameZones(cluster, "a", "a", "a", "b", "b");
             awaitFinding(cluster, "pg_replica.sync_standbys = 3");
-            setUp(cluster, "Two data centers alone", 3, "a", "a", "a", "b", "b");
+            Recipe.in(PAGE, "Two data centers alone").getFirst().followOn(cluster, cluster.awaitPrimary());
+            setUp(cluster, 3, "a", "a", "a", "b", "b");
             loseAndGoOn(cluster, smaller);
             smaller.forEach(Node::start);
             cluster.awaitWhole();
@@ -141,9 +142,8 @@ class ZoneLayoutsTest {
         }
     }
 
-    private static void setUp(Cluster cluster, String layout, int confirming, String... zones) throws IOException {
+    private static void setUp(Cluster cluster, int confirming, String... zones) throws IOException {
         nameZones(cluster, zones);
-        Recipe.in(PAGE, layout).getFirst().followOn(cluster, cluster.awaitPrimary());
         awaitFinding(cluster, "(?s)" + zones[zones.length - 1] + ": [^;]*n" + zones.length + ".*ok +\\| t");
         awaitConfirming(cluster, confirming);
     }

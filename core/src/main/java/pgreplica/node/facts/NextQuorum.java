@@ -5,7 +5,6 @@ import java.util.List;
 import pgreplica.base.NodeId;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
-import pgreplica.node.message.SyncWish;
 import pgreplica.node.state.Turn;
 
 /**
@@ -46,7 +45,7 @@ public final class NextQuorum {
 
     /** In the other modes, or after the removal of nodes, a new primary lowers the number that commits wait for. */
     private static int needed(Turn turn) {
-        if (turn.settings.sync().mode() != SyncWish.Mode.QUORUM) return 0;
+        if (!Quorum.isStrict(turn)) return 0;
         return Math.min(turn.cluster.sync().standbys(), Quorum.wanted(turn));
     }
 

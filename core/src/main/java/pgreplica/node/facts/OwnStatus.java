@@ -10,7 +10,6 @@ import pgreplica.instance.WalReport;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.PeerMessage.State;
-import pgreplica.node.message.SyncWish;
 import pgreplica.node.message.Settings;
 import pgreplica.node.state.Leaving.Staying;
 import pgreplica.node.state.Stage;
@@ -33,7 +32,7 @@ public final class OwnStatus {
                 sealedTerm, report, OwnData.priority(turn), turn.settings.collation(), turn.settings.version(),
                 address(turn), state(turn), Secrets.removedFrom(reason(turn, false)), turn.server.followed(),
                 turn.server.failoverSlots(), turn.server.zone(), turn.reported.departure(),
-                turn.settings.sync().mode() == SyncWish.Mode.QUORUM, turn.prepared.logins(), OwnHealth.of(turn));
+                Quorum.isStrict(turn), turn.prepared.logins(), OwnHealth.of(turn));
     }
 
     static String address(Turn turn) {

@@ -11,7 +11,6 @@ import pgreplica.instance.Observation.Phase;
 import pgreplica.node.message.PeerMessage.CommitsEnd;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.PeerMessage.State;
-import pgreplica.node.message.SyncWish;
 import pgreplica.node.state.Turn;
 import pgreplica.raft.Payload;
 
@@ -130,8 +129,7 @@ public final class Primary {
                     + " synchronous standbys have caught up with this new primary";
             case FORK_NOT_RECORDED -> "a majority has not recorded the new timeline yet";
             case SYNC -> turn.cluster.sync().waits() ? "synchronous_standby_names has not taken effect yet"
-                    : turn.settings.sync().mode() == SyncWish.Mode.QUORUM
-                            ? "pg_replica.sync_mode is quorum, and no quorum of standbys streams yet"
+                    : Quorum.isStrict(turn) ? "pg_replica.sync_mode is quorum, and no quorum of standbys streams yet"
                             : "a majority has not recorded yet that this node alone has the next commits";
             case REPLACED -> FollowedCluster.replacedBy(turn).get();
             // packaging/kubernetes/label, also that of former releases, looks for "handing over" in the HTTP answer.

@@ -38,7 +38,7 @@ public final class Quorum {
         // A handover that was given up may have left its target as the only member.
         if (!sync.admits(turn.self()) || !turn.syncing.target().orElse(sync).admits(turn.self())) return false;
         if (sync.waits()) return isInForce(turn, sync) || isTargetInForce(turn);
-        return wanted(turn) == 0 || turn.settings.sync().mode() != SyncWish.Mode.QUORUM && !sync.members().isEmpty();
+        return wanted(turn) == 0 || !isStrict(turn) && !sync.members().isEmpty();
     }
 
     /**
@@ -46,14 +46,36 @@ public final class Quorum {
      * say yet who has the commits. Without that entry a standby that still catches up could be promoted (B7).
      */
     public static Optional<SyncSet> first(Turn turn) {
-        boolean commits = turn.leaving.stage().leavesFenceOpen()
-                && (turn.fence.untilMillis() > 0 || turn.settings.sync().mode() != SyncWish.Mode.QUORUM);
+        boolean commits = turn.leaving.stage().leavesFenceOpen() && (turn.fence.untilMillis() > 0 || !isStrict(turn));
         boolean unnamed = turn.cluster.sync().members().isEmpty() && wanted(turn) > 0;
         return commits && unnamed ? Optional.of(SyncSet.alone(own(turn))) : Optional.empty();
     }
 
     private static Member own(Turn turn) {
         return new Member(turn.self(), turn.instance.identity().incarnation());
+    }
+
+    /**
+     * The mode that this node goes by, which is never {@code auto}. That one is {@code quorum} once commits wait for
+     * standbys, if any minority may fail and leave enough of them. Otherwise it is {@code quorum_available}.
+     */
+    public static SyncWish.Mode inEffect(Turn turn) {
+        var mode = turn.settings.sync().mode();
+        if (mode != SyncWish.Mode.AUTO) return mode;
+        var nodes = nodes(turn);
+        int standbys = otherDataNodes(turn, nodes) - (turn.settings.witness() ? 1 : 0);
+        boolean strict = turn.cluster.sync().waits() && standbys >= 2 * least(nodes);
+        return strict ? SyncWish.Mode.QUORUM : SyncWish.Mode.QUORUM_AVAILABLE;
+    }
+
+    public static boolean isStrict(Turn turn) {
+        return inEffect(turn) == SyncWish.Mode.QUORUM;
+    }
+
+    /** Whether the node is the only standby, and no operator has asked that commits wait for it. */
+    public static boolean doesWithout(Turn turn, NodeId node) {
+        return turn.settings.sync().mode() == SyncWish.Mode.AUTO && !isStrict(turn)
+                && Membership.standbys(turn).equals(List.of(node));
     }
 
     /** A commit may be acknowledged only when a quorum has confirmed it. */
@@ -68,17 +90,28 @@ public final class Quorum {
 
     /** The sync mode as {@code status()} shows it. */
     public static String mode(Turn turn) {
-        return switch (turn.settings.sync().mode()) {
-            case OFF -> "off";
-            case QUORUM -> "quorum";
-            case QUORUM_AVAILABLE -> "quorum_available";
-        };
+        return isOff(turn) ? "off" : isStrict(turn) ? "quorum" : "quorum_available";
+    }
+
+    /** A node with the default, such as a witness, learns from the log that the primary is asynchronous. */
+    private static boolean isOff(Turn turn) {
+        if (turn.settings.sync().mode() != SyncWish.Mode.AUTO) return turn.settings.sync().mode() == SyncWish.Mode.OFF;
+        return turn.cluster.sync().members().isEmpty() && !FollowedCluster.isFollowed(turn)
+                && turn.cluster.lastServing().filter(last -> !last.node().equals(turn.self())).isPresent();
+    }
+
+    /** For people: that commits of the primary here wait for fewer standbys than they should. */
+    public static Optional<String> shortfall(Turn turn) {
+        int standbys = turn.cluster.sync().standbys();
+        if (standbys >= wanted(turn) || !Primary.takesWritesHere(turn)) return Optional.empty();
+        return Optional.of(standbys == 0 ? "commits wait for no standby"
+                : "commits wait for only " + standbys + " of " + wanted(turn) + " standbys");
     }
 
     /** Says for {@code status()} which standbys commits wait for, and whether too few answer. */
     public static String state(Turn turn) {
         var sync = turn.cluster.sync();
-        if (!sync.waits()) return turn.settings.sync().mode() == SyncWish.Mode.OFF ? "" : "commits wait for no standby";
+        if (!sync.waits()) return isOff(turn) ? "" : "commits wait for no standby";
         var setting = setting(turn, sync);
         if (!turn.observed.isPrimary()) return setting;
         int answering = answering(turn, sync);
@@ -150,7 +183,7 @@ public final class Quorum {
 
         var own = own(turn);
         var ready = ready(turn);
-        boolean available = turn.settings.sync().mode() == SyncWish.Mode.QUORUM_AVAILABLE;
+        boolean available = !isStrict(turn);
         if (!sync.waits()) {
             if (!sync.admits(turn.self()))
                 return Optional.of(SyncSet.alone(own)).filter(_ -> turn.handover().isEmpty());
@@ -180,7 +213,7 @@ public final class Quorum {
      * node that it has replaced. Without a clean shutdown that node needs a recovery first, if it returns at all.
      */
     private static boolean needsFailedPredecessor(Turn turn, SyncSet sync) {
-        if (turn.settings.sync().mode() != SyncWish.Mode.QUORUM_AVAILABLE || turn.observed.flags().afterShutdown()
+        if (inEffect(turn) != SyncWish.Mode.QUORUM_AVAILABLE || turn.observed.flags().afterShutdown()
                 || turn.cluster.latest().filter(last -> last.fork().isEmpty()).isEmpty())
             return false;
         var former = turn.cluster.appointmentOf(turn.observed.parentTimeline()).map(Appointment::node);
@@ -198,7 +231,7 @@ public final class Quorum {
     public static boolean isBeingLowered(Turn turn) {
         var sync = turn.cluster.sync();
         return sync.waits() ? needsFailedPredecessor(turn, sync)
-                : turn.settings.sync().mode() == SyncWish.Mode.QUORUM_AVAILABLE && !isInForce(turn, sync);
+                : inEffect(turn) == SyncWish.Mode.QUORUM_AVAILABLE && !isInForce(turn, sync);
     }
 
     /** With nobody to wait for, the primary alone has all commits, and an election needs its report and no other. */
@@ -213,16 +246,28 @@ public final class Quorum {
      */
     public static int wanted(Turn turn) {
         if (turn.settings.sync().mode() == SyncWish.Mode.OFF) return 0;
+        var nodes = nodes(turn);
+        return Math.min(Math.max(turn.settings.sync().standbys(), least(nodes)), otherDataNodes(turn, nodes));
+    }
+
+    private static int least(SortedSet<NodeId> nodes) {
+        return Math.max((int) Division.quotient(nodes.size() - 1, 2), 1);
+    }
+
+    private static SortedSet<NodeId> nodes(Turn turn) {
         var nodes = new TreeSet<NodeId>();
         for (var voter : turn.raft.configuration().voters()) nodes.add(voter.node());
         for (var listed : turn.settings.listed()) nodes.add(listed.node());
         nodes.removeAll(turn.cluster.removed());
+        return nodes;
+    }
+
+    private static int otherDataNodes(Turn turn, SortedSet<NodeId> nodes) {
         int others = 0;
         for (var node : nodes) {
             if (!node.equals(turn.self()) && !turn.peer(node).isWitness()) others++;
         }
-        int least = Math.max((int) Division.quotient(nodes.size() - 1, 2), 1);
-        return Math.min(Math.max(turn.settings.sync().standbys(), least), others);
+        return others;
     }
 
     /** Standbys that may join: they answer and lag by little. */

@@ -7,6 +7,7 @@ import pgreplica.cluster.ClusterCommand;
 import pgreplica.node.consensus.Consensus;
 import pgreplica.node.consensus.Requests;
 import pgreplica.node.facts.Membership;
+import pgreplica.node.facts.Quorum;
 import pgreplica.node.message.Request;
 import pgreplica.node.server.Copies;
 import pgreplica.node.state.Turn;
@@ -60,7 +61,7 @@ public final class NodeRemoval {
         var room = Membership.roomForRemoval(turn);
         if (room.isPresent() && !turn.cluster.removed().contains(node))
             return Optional.of("the list of removed nodes in check() is full; first call " + room.get());
-        if (!Copies.commitsGoOnWithout(turn, node, Long.MAX_VALUE))
+        if (!Quorum.doesWithout(turn, node) && !Copies.commitsGoOnWithout(turn, node, Long.MAX_VALUE))
             return Optional.of("commits wait for it, because too few other standbys confirm them");
         int rest = 0;
         int answering = 0;

@@ -124,7 +124,7 @@ public sealed interface PeerMessage {
      * @param following  the timeline the gate is open for; {@link Timeline#NONE} if closed
      * @param followed   the last timeline that the gate was open for since the node started
      * @param zone       its {@code pg_replica.zone}
-     * @param quorumMode its {@code pg_replica.sync_mode} is {@code quorum}
+     * @param quorumMode the sync mode in effect there is {@code quorum}
      * @param logins     for each node that it has tried to log in to, the failure of the last trial, if any
      */
     record NodeStatus(Term term, List<Settings.ListedNode> listed, Phase phase, long systemIdentifier,

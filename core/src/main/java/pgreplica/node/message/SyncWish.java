@@ -14,6 +14,8 @@ public record SyncWish(Mode mode, int standbys) {
         /** Commits wait for a quorum, for as long as it takes. */
         QUORUM,
         /** As QUORUM, but when too few standbys are left the leader lets commits wait for fewer. */
-        QUORUM_AVAILABLE
+        QUORUM_AVAILABLE,
+        /** One of these two, by the layout and the sync set: {@code Quorum.inEffect}. */
+        AUTO
     }
 }

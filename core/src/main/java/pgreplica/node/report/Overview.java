@@ -51,6 +51,7 @@ final class Overview {
         if (turn.leaderNode().equals(Optional.of(node))) {
             String risk = Redundancy.of(turn).risk();
             if (!risk.isEmpty()) notes.add(risk);
+            Quorum.shortfall(turn).ifPresent(notes::add);
             // Without a primary, the leader's reason says what the cluster waits for, such as the end of the pause.
             boolean isExplained = Primary.node(turn).isEmpty() && !reason.isEmpty();
             if (turn.cluster.paused() && !isExplained) notes.add("failover is paused");

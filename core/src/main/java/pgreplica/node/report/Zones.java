@@ -10,7 +10,6 @@ import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.Texts;
 import pgreplica.node.message.PeerMessage.NodeStatus;
-import pgreplica.node.message.SyncWish;
 import pgreplica.node.state.Turn;
 
 /** The row of {@code check()} that says what the loss of one zone would cost. */
@@ -73,7 +72,7 @@ final class Zones {
 
     /** A single data node that commits cannot do without is no matter of zones. */
     private static boolean holdsUpCommits(Turn turn, List<NodeId> zone) {
-        if (turn.settings.witness() || turn.settings.sync().mode() != SyncWish.Mode.QUORUM) return false;
+        if (turn.settings.witness() || !Quorum.isStrict(turn)) return false;
         int left = dataNodesOutside(turn, zone);
         return Membership.standbys(turn).size() > left && left <= Quorum.wanted(turn);
     }

@@ -28,7 +28,7 @@ public final class BusyBench {
     private final String version;
 
     /**
-     * @param syncMode empty for the one that the manual recommends for each layout
+     * @param syncMode empty for what the default is in each layout; named, so that a former release gets it too
      * @see BusySite.Plan
      */
     public BusyBench(Optional<String> syncMode, Duration checkpoint, Duration watch, String version) {

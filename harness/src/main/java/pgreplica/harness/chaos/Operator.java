@@ -15,6 +15,7 @@ import pgreplica.checker.Waiver;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
+import pgreplica.harness.Layout;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
 import pgreplica.harness.run.ProcessTable;
@@ -47,7 +48,8 @@ final class Operator {
         this.cluster = cluster;
         this.history = history;
         this.board = board;
-        this.commitsMustWait = options.syncMode().equals("quorum");
+        this.commitsMustWait = options.syncMode().equals("quorum")
+                || options.syncMode().equals("auto") && options.nodes() > 2 && options.layout() != Layout.WITNESS;
         this.random = new Random(options.seed() + 2);
         this.calls = new Deck(random);
         this.reloadedEdits = new Deck(random);

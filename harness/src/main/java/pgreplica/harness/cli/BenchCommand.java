@@ -83,7 +83,7 @@ public final class BenchCommand {
         private int runs;
 
         @Option(names = "--sync", paramLabel = "MODE",
-                description = "off, quorum or quorum_available; by default off, and for a list of cases quorum too")
+                description = "auto, quorum, quorum_available or off; by default auto, and for a list of cases off too")
         private String syncMode;
 
         @Option(names = "--beside", paramLabel = "BUILD",
@@ -95,11 +95,11 @@ public final class BenchCommand {
             var other = Optional.ofNullable(beside);
             for (var fault : FailoverBench.Case.values()) {
                 if (!cases.equals(List.of(fault.name()))) continue;
-                return FailoverBench.run(fault, runs, syncMode == null ? "off" : syncMode, version, other);
+                return FailoverBench.run(fault, runs, syncMode == null ? "auto" : syncMode, version, other);
             }
             var all = List.of(SiteBench.Case.values());
             var chosen = cases.equals(List.of("site")) ? all : cases.stream().map(this::siteCase).toList();
-            var modes = syncMode == null ? List.of("off", "quorum") : List.of(syncMode);
+            var modes = syncMode == null ? List.of("auto", "off") : List.of(syncMode);
             return new SiteBench(modes, version, other).run(chosen, runs);
         }
 
@@ -125,8 +125,8 @@ public final class BenchCommand {
         @Option(names = "--runs", paramLabel = "N", defaultValue = "10")
         private int runs;
 
-        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "off",
-                description = "off, quorum or quorum_available")
+        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "auto",
+                description = "auto, quorum, quorum_available or off")
         private String syncMode;
 
         @Override
@@ -145,8 +145,8 @@ public final class BenchCommand {
         @Option(names = "--runs", paramLabel = "N", defaultValue = "10")
         private int runs;
 
-        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "off",
-                description = "off, quorum or quorum_available")
+        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "auto",
+                description = "auto, quorum, quorum_available or off")
         private String syncMode;
 
         @Option(names = "--archive", description = "with archive_mode = on")
@@ -168,8 +168,8 @@ public final class BenchCommand {
         @Option(names = "--runs", paramLabel = "N", defaultValue = "10")
         private int runs;
 
-        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "off",
-                description = "off, quorum or quorum_available")
+        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "auto",
+                description = "auto, quorum, quorum_available or off")
         private String syncMode;
 
         @Override
@@ -226,7 +226,7 @@ public final class BenchCommand {
         private int watchSeconds;
 
         @Option(names = "--sync", paramLabel = "MODE",
-                description = "off, quorum or quorum_available; by default quorum, and with a witness quorum_available")
+                description = "auto, quorum, quorum_available or off; by default what auto is in each layout")
         private String syncMode;
 
         @Option(names = "--beside", split = ",", paramLabel = "BUILD",
@@ -254,8 +254,8 @@ public final class BenchCommand {
                 description = "how much there is, such as 500MB or 8GB; half as much WAL is kept")
         private long megabytes;
 
-        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "off",
-                description = "off, quorum or quorum_available")
+        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "auto",
+                description = "auto, quorum, quorum_available or off")
         private String syncMode;
 
         @Override
@@ -269,8 +269,8 @@ public final class BenchCommand {
         @Option(names = "--seconds", paramLabel = "N", defaultValue = "60")
         private int seconds;
 
-        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "off",
-                description = "off, quorum or quorum_available")
+        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "auto",
+                description = "auto, quorum, quorum_available or off")
         private String syncMode;
 
         @Option(names = "--beside", paramLabel = "BUILD",
@@ -304,8 +304,8 @@ public final class BenchCommand {
     @Command(name = "commit", mixinStandardHelpOptions = true,
             description = "What a commit costs, beside plain servers with a hand-written ANY 1 (*).")
     static final class Commit extends Comparison {
-        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "quorum",
-                description = "off, quorum or quorum_available")
+        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "auto",
+                description = "auto, quorum, quorum_available or off")
         private String syncMode;
 
         @Override
@@ -317,8 +317,8 @@ public final class BenchCommand {
     @Command(name = "token", mixinStandardHelpOptions = true,
             description = "What pg_replica.report_commit_token costs a transaction of one row.")
     static final class Token extends Comparison {
-        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "quorum",
-                description = "off, quorum or quorum_available")
+        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "auto",
+                description = "auto, quorum, quorum_available or off")
         private String syncMode;
 
         @Override

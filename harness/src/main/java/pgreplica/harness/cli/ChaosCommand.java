@@ -24,8 +24,8 @@ public final class ChaosCommand implements Callable<Integer> {
             description = "three (default), five, witness (the last node is one) or priority-0 (the last node has it)")
     private String layout;
 
-    @Option(names = "--sync", paramLabel = "MODE", defaultValue = "off",
-            description = "off, quorum or quorum_available")
+    @Option(names = "--sync", paramLabel = "MODE", defaultValue = "auto",
+            description = "auto, quorum, quorum_available or off")
     private String syncMode;
 
     @Option(names = "--runs", paramLabel = "N", defaultValue = "20", description = "faults (default 20)")

@@ -54,8 +54,7 @@ public final class DemoCommand implements Callable<Integer> {
     private int play() {
         System.out.println("pg_replica on three PostgreSQL " + PgInstall.find(version).fullVersion() + " servers\n");
         display.event("making three servers; only n1 has data");
-        var cluster = Cluster.of(3).name("demo").home(Homes.ofName("demo")).version(version).syncMode("quorum")
-                .create();
+        var cluster = Cluster.of(3).name("demo").home(Homes.ofName("demo")).version(version).create();
         var pages = HealthPorts.give(cluster);
         cluster.startAll();
         display.event("started all three at once; they elect a primary, and the others clone it");

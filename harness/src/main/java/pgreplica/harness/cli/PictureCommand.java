@@ -23,7 +23,7 @@ public final class PictureCommand implements Callable<Integer> {
 
     @Override
     public Integer call() throws IOException {
-        try (var cluster = Cluster.of(3).syncMode("quorum").create()) {
+        try (var cluster = Cluster.of(3).create()) {
             var pages = HealthPorts.give(cluster);
             cluster.startAll();
             cluster.awaitWhole().prepareLedger();

@@ -12,7 +12,7 @@ enum Property {
     DURABILITY(Clock.NONE, new SyncWish(SyncWish.Mode.QUORUM, 0), 1),
 
     /** P3, from the moment at which the first primary is promoted. It may commit before a standby has caught up. */
-    BIRTH(Clock.NONE, new SyncWish(SyncWish.Mode.QUORUM_AVAILABLE, 0), 1),
+    BIRTH(Clock.NONE, new SyncWish(SyncWish.Mode.AUTO, 0), 1),
 
     /** P3, in a cluster whose primary has been told to be asynchronous, and may be told otherwise. */
     TURNING_ON(Clock.NONE, new SyncWish(SyncWish.Mode.QUORUM, 0), 1),
