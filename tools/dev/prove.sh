@@ -38,51 +38,46 @@ stages_of_prove() {
     for part in {1..6}; do stage twin 125000000 $((seed + part)); done
 }
 
-# Runs each of the stages $2..., beginning with the number $1, and notes where the next run is to begin: with the stage
-# that was stopped, unless that one had all the time.
-run_from() {
-    local first=$1 stages=("${@:2}") i at
-    for ((i = 0; i < ${#stages[@]}; i++)); do
-        at=$(((first + i) % ${#stages[@]}))
-        echo $((i == 0 ? at + 1 : at)) >"$BUILD/prove/next"
-        # shellcheck disable=SC2086 # A command and its arguments.
-        run_stage ${stages[at]} || true
-    done
-    rm "$BUILD/prove/next"
-}
-
-# Counts the stages $@, and ends with the commands of those that have failed.
+# Counts the stages, and ends with the commands of those that have failed.
 report_of_prove() {
     local command files passed=0 failed=()
-    for command in "$@"; do
+    for command in "${STAGES[@]}"; do
         files=$(files_of "$command")
         if [ -e "$files.passed" ]; then
             passed=$((passed + 1))
-        elif [ -e "$files.failed" ] || has_failed_tests "$files.reports" || grep -qs '^FAILED' "$files.log"; then
+        elif [ -e "$files.failed" ] || grep -qs '^FAILED' "$files.log" ||
+            grep -qsE '^ *<(failure|error)' "$files.reports"/TEST-*.xml; then
             failed+=("$command")
         elif [ -e "$files.log" ]; then
-            tell_stage stopped "$command"
+            echo "stopped: $command"
         fi
     done
-    echo "stages: $passed passed, ${#failed[@]} failed, $(($# - passed - ${#failed[@]})) left for the next run"
+    echo "stages: $passed passed, ${#failed[@]} failed," \
+        "$((${#STAGES[@]} - passed - ${#failed[@]})) left for the next run"
     [ ${#failed[@]} != 0 ] || return 0
     echo "The logs are in ${LOGS#"$ROOT/"}. To repeat the failures:"
     for command in "${failed[@]}"; do echo "    $(command_of "$command")"; done
     return 1
 }
 
-# Runs the stages of the function $2... for at most $1 seconds, or all of them if that is 0.
+# Runs the stages of the function $2... for at most $1 seconds, or all of them if that is 0. The next run begins with
+# the stage that was stopped, or behind it if it had all the time.
 run_within() {
-    local stages
-    mapfile -t stages < <(LISTING=plain "${@:2}")
+    local first ended make
     mkdir -p "$BUILD/prove"
     LOGS=$(mktemp -d "$BUILD/prove/$(date +%F).XXX")
-    NICE=0 in_background run_from "$(cat "$BUILD/prove/next" 2>/dev/null || echo 0)" "${stages[@]}"
-    trap : INT
-    timeout --foreground "$1" tail --pid="${BESIDE_PIDS[0]}" -s 0.2 -f /dev/null || stop_stages
-    wait "${BESIDE_PIDS[0]}" 2>/dev/null || true
-    trap - EXIT INT
-    report_of_prove "${stages[@]}"
+    LISTING=plain plan_stages "${@:2}"
+    first=$(($(cat "$BUILD/prove/next" 2>/dev/null || echo 0) % ${#STAGES[@]}))
+    plan_stages stages_in_turn "${STAGES[@]:first}" "${STAGES[@]:0:first}"
+    # timeout has a process group of its own, and passes a signal on to all of it.
+    timeout "$1" "${MAKE_STAGES[@]}" "$LOGS/Makefile" --ignore-errors </dev/null &
+    make=$!
+    trap 'kill "$make"' INT TERM HUP
+    wait "$make" || wait "$make" 2>/dev/null || true
+    trap - INT TERM HUP
+    ended=$(find "$LOGS" -maxdepth 1 -name '*.passed' -o -name '*.failed' | wc -l)
+    echo $((ended == ${#STAGES[@]} ? 0 : first + (ended > 0 ? ended : 1))) >"$BUILD/prove/next"
+    report_of_prove
 }
 
 prove() {

@@ -1,110 +1,41 @@
 # shellcheck shell=bash
-# Part of ./dev: runs its commands as the stages of a longer run. The screen gets a line when a stage begins and when it
-# ends, and its progress in between. All that the stage prints goes to a file in $LOGS, and is shown if it fails.
+# Part of ./dev: has make run its commands as the stages of a longer run. A function lists the stages by calling stage,
+# beside and join_stages. These write the rules of $LOGS/Makefile, in which tools/run-stage makes a file for each stage.
 
 LOGS=$BUILD/logs
 PROGRESS_SECONDS=20
-BESIDE_PIDS=()
-# While this is set, stages are named and not run: "show" is for people, "plain" for scripts.
+# While this is set, the stages are only listed, so nothing is fetched for them. With "show" they are printed.
 LISTING=
-STAGE_RUNNER=run_unless_failed
+# Stages that do not match this regular expression are left out.
+ONLY=
+# All stages and those that run; what the next stage waits for, and the last stages of the lines in the background.
+ALL_STAGES=() STAGES=() AFTER='' BESIDE=''
 
-# The path of the files of the stage $@, without an ending.
+# The path of the files of the stage $@, from the top of the clone and without an ending.
 files_of() {
     local name="$*"
     name=${name//[^A-Za-z0-9]/-}
     [ ${#name} -le 100 ] || name=${name:0:80}-$(cksum <<<"$name" | cut -d' ' -f1)
-    echo "$LOGS/$name"
-}
-
-tell_stage() { printf '%3d:%02d  %-8s %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$1" "${*:2}"; }
-
-# Counts the tests in JUnit's reports in the directory $1. Prints nothing if there is none.
-tests_in() {
-    { grep -hs -m1 '^<testsuite ' "$1"/TEST-*.xml || true; } | awk '
-        function number(name) { match($0, " " name "=\""); return substr($0, RSTART + RLENGTH) + 0 }
-        { tests += number("tests"); failed += number("errors") + number("failures"); skipped += number("skipped") }
-        function also(count, word) { return count ? ", " count " " word : "" }
-        END { if (NR) print tests " tests" also(failed, "failed") also(skipped, "skipped") }'
-}
-
-# Tells from time to time how far the stage $@ has come, if that has changed, until the standard input ends.
-watch_stage() {
-    local files progress told=
-    files=$(files_of "$@")
-    while read -rt "$PROGRESS_SECONDS" || [ $? -gt 128 ]; do
-        progress=$(tests_in "$files.reports")
-        [ -n "$progress" ] || progress=$(tail -n 1 "$files.log" | sed 's/^[= ]*//' | cut -c1-70)
-        [ "$progress" = "$told" ] || tell_stage running "${*:1:3}: $progress"
-        told=$progress
-    done
-}
-
-has_failed_tests() { [[ $(tests_in "$1") == *failed* ]]; }
-
-# What the log $1 says was left out.
-skips_in() { sed -n 's/^[= ]*\(NOT TESTED\)/\1/p' "$1" | sort -u; }
-
-# What the stage $@ has left out although tools/allowed-skips does not list it for the run $PGREPLICA_SKIPS.
-unlisted_skips() {
-    [ -n "${PGREPLICA_SKIPS:-}" ] || return 0
-    skips_in "$(files_of "$@").log" | awk -v stage="$PGREPLICA_SKIPS $*" '{ print stage ": " $0 }' |
-        grep -vEf <(grep -vE '^(#|$)' tools/allowed-skips) || true
+    echo "${LOGS#"$ROOT/"}/$name"
 }
 
 # A stage is the arguments of ./dev, which may follow words VARIABLE=VALUE. Prints the shell's command for the stage $@.
 command_of() { sed -E 's,^([A-Z_]+=[^ ]* )*,&./dev ,' <<<"$*"; }
 
-# Runs the stage $@, and leaves a line with its time in the file .passed or .failed, unless it is interrupted. In a
-# shell of its own, or the processor time of a stage that ends beside it would be counted, too.
-run_stage() (
-    local stage=("$@") files outcome=passed tests unlisted
-    trap 'exit 130' INT TERM HUP
-    files=$(files_of "$@")
-    tell_stage started "$*"
-    while [[ $1 == *=* ]]; do
-        export "${1?}"
-        shift
-    done
-    [[ $1 != unit && $1 != cluster-tests ]] || export PGREPLICA_REPORTS=$files.reports
-    : >"$files.log"
-    if has_failed_tests "$files.reports"; then
-        outcome=FAILED
-        echo "These tests have failed in an earlier run, and no commit has touched them since:" >"$files.log"
-        grep -HE '^ *<(failure|error)' "$files.reports"/TEST-*.xml >>"$files.log" || true
-    fi
-    TIMEFORMAT='%0R s (processor: %0U + %0S s)'
-    { time ./dev "$@" >>"$files.log" 2>&1 8>&-; } 8> >(watch_stage "${stage[@]}") 2>"$files.time" || outcome=FAILED
-    unlisted=$(unlisted_skips "${stage[@]}")
-    if [ -n "$unlisted" ]; then
-        printf 'tools/allowed-skips does not list:\n%s\n' "$unlisted" >>"$files.log"
-        [ "$outcome" = FAILED ] || : >"$files.skipped"
-        outcome=FAILED
-    fi
-    tests=$(tests_in "$files.reports")
-    echo "${stage[*]}: ${tests:+$tests, }$(tail -n 1 "$files.time")" >>"$files.${outcome,,}"
-    tell_stage "$outcome" "$(tail -n 1 "$files.${outcome,,}")"
-    skips_in "$files.log" | sed 's/^/                 /'
-    [ "$outcome" = passed ]
-)
-
-has_failed() { [ -e "$LOGS/failures" ]; }
-
-# No stage begins after a failure. A skip fails the run, too, but is no reason to leave out more.
-run_unless_failed() {
-    local list=failures
-    if has_failed || run_stage "$@"; then return; fi
-    [ ! -e "$(files_of "$@").skipped" ] || list=incomplete
-    echo "$*" >>"$LOGS/$list"
-}
-
-# Each stage is a command of this script, so that it can be repeated alone.
+# Each stage is a command of this script, so that it can be repeated alone. $WITH is one more VARIABLE=VALUE for it.
 stage() {
-    case $LISTING in
-        show) echo "    $(command_of "$@")" ;;
-        plain) echo "$*" ;;
-        *) "$STAGE_RUNNER" "$@" ;;
-    esac
+    local files recipe
+    if [ "$LISTING" = show ]; then
+        echo "    $(command_of "$@")"
+        return
+    fi
+    ALL_STAGES+=("$*")
+    [[ $* =~ $ONLY ]] || return 0
+    STAGES+=("$*")
+    files=$(files_of "$@")
+    printf -v recipe ' %q' nice -n "${NICE:-0}" env ${WITH:+"$WITH"} tools/run-stage "$files" "$@"
+    printf 'all: %s\n%s: | %s\n\t%s\n' "$files.ended" "$files.ended" "$AFTER" "${recipe//\$/\$\$}" >>"$LOGS/Makefile"
+    AFTER=$files.ended
 }
 
 # shellcheck disable=SC2086 # Each argument is a command with its own arguments.
@@ -116,58 +47,67 @@ stages_in_turn() {
 # Stages, each one argument, that run one after the other in the background. Each call begins another such line of
 # stages. They get the processor time that the foreground leaves; with NICE=0, which servers need, a share.
 beside() {
-    if [ -n "$LISTING" ]; then stages_in_turn "$@"; else in_background stages_in_turn "$@"; fi
+    local AFTER=$AFTER NICE=${NICE:-19}
+    stages_in_turn "$@"
+    BESIDE+=" $AFTER"
 }
 
-in_background() {
-    # A process group of its own, so that all of it ends if the run is interrupted.
-    set -m
-    (
-        [ "${NICE:-}" = 0 ] || renice -n 19 -p "$BASHPID" >/dev/null
-        "$@"
-    ) </dev/null &
-    BESIDE_PIDS+=($!)
-    set +m
-    trap stop_stages EXIT
+# The next stage waits for those in the background.
+join_stages() { AFTER+=$BESIDE BESIDE=; }
+
+# Writes the makefile for the stages of the function $@.
+plan_stages() {
+    ALL_STAGES=() STAGES=() AFTER='' BESIDE=''
+    mkdir -p "$LOGS"
+    printf '%s\n' 'SHELL = bash' 'all:' >"$LOGS/Makefile"
+    "$@"
+    export STAGES_MAKEFLAGS=${MAKEFLAGS:-} STAGES_PROGRESS=$PROGRESS_SECONDS STAGES_BEGAN=$(($(date +%s) - SECONDS))
 }
 
-stop_stages() { kill -- "${BESIDE_PIDS[@]/#/-}" 2>/dev/null || true; }
+# Without a limit of jobs make has no job server. No stage begins after a failure, unless --ignore-errors follows.
+MAKE_STAGES=(env -u MAKEFLAGS -u MAKELEVEL make --silent --no-builtin-rules --jobs --file)
 
-# Waits for the stages in the background.
-join_stages() {
-    local pid failed=0
-    for pid in "${BESIDE_PIDS[@]}"; do
-        wait "$pid" || {
-            tell_stage FAILED "a stage was killed"
-            failed=1
-        }
-    done
-    BESIDE_PIDS=()
-    trap - EXIT
-    return "$failed"
-}
-
-show_failure() {
-    printf '\n==== ./dev %s has failed. It printed:\n' "$1"
-    cat "$(files_of "$1").log"
-    printf '==== To repeat it: ./dev %s\n' "$1"
-}
-
-# Lists the stages of the function $1, and then runs them. The last line counts the tests.
+# Lists the stages of the function $@, and then runs them. The last line counts the tests.
 run_stages() {
     local command failed=0
     rm -rf "$LOGS"
-    mkdir -p "$LOGS"
+    plan_stages "$@"
     echo "These stages run, some side by side. What they print is kept in ${LOGS#"$ROOT/"}."
-    LISTING=show "$@"
-    "$@"
-    join_stages || failed=1
-    [ ! -e "$LOGS/incomplete" ] || cat "$LOGS/incomplete" >>"$LOGS/failures"
-    if has_failed; then
+    for command in "${STAGES[@]}"; do echo "    $(command_of "$command")"; done
+    "${MAKE_STAGES[@]}" "$LOGS/Makefile" </dev/null || failed=1
+    for command in "${STAGES[@]}"; do
+        [ -e "$(files_of "$command").failed" ] || continue
         failed=1
-        while read -r command; do show_failure "$command"; done <"$LOGS/failures"
-    fi
+        printf '\n==== ./dev %s has failed. It printed:\n' "$command"
+        cat "$(files_of "$command").log"
+        printf '==== To repeat it: ./dev %s\n' "$command"
+    done
     echo "All of it took $SECONDS s."
     "$JAVA_HOME/bin/java" -XX:+UseSerialGC -XX:TieredStopAtLevel=1 tools/TestReport.java "$LOGS" "$failed"
     return "$failed"
+}
+
+# Runs those stages of the function $2... that match the regular expression $1 and have no result for the committed
+# files, also after a failure. Ends with a row for each.
+run_remembered() {
+    local ONLY=$1 LOGS=$LOGS command files failed=0
+    LOGS+=/$(git rev-parse --short=12 'HEAD^{tree}')
+    plan_stages "${@:2}"
+    [ ${#STAGES[@]} != 0 ] || die "no stage matches \"$ONLY\". The stages are:$(printf '\n    %s' "${ALL_STAGES[@]}")"
+    "${MAKE_STAGES[@]}" "$LOGS/Makefile" --ignore-errors </dev/null
+    printf '\nThis run took %d s. The results are in %s.\n' "$SECONDS" "${LOGS#"$ROOT/"}"
+    for command in "${STAGES[@]}"; do
+        files=$(files_of "$command")
+        if [ -e "$files.passed" ]; then
+            echo "passed   $(cat "$files.passed")"
+        else
+            echo "FAILED   $(cat "$files.failed" 2>/dev/null || echo "$command: it has not ended")"
+            echo "         see $files.log"
+            failed=$((failed + 1))
+        fi
+    done
+    echo "stages: $((${#STAGES[@]} - failed)) passed, $failed failed"
+    [ ${#STAGES[@]} = ${#ALL_STAGES[@]} ] ||
+        echo "That is ${#STAGES[@]} of the ${#ALL_STAGES[@]} stages that a release needs."
+    [ "$failed" = 0 ]
 }

@@ -63,12 +63,12 @@ basic_tests() {
 
 # The same on each commit. The seeded simulation is among the simulator's unit tests; maven-verify runs more seeds.
 stages_of_test() {
-    # shellcheck disable=SC2034 # For watch_stage: a run that passes fits on one screen.
+    # shellcheck disable=SC2034 # For tools/run-stage: a run that passes fits on one screen.
     PROGRESS_SECONDS=90
     stage translate
     stage compile-tests
     # Two JVMs, so that both processors have work. They cannot share jqwik's file of former failures.
-    JAVA_TOOL_OPTIONS="${JAVA_TOOL_OPTIONS:-} -Dseeds=3 -Draft.seeds=20 -DforkCount=2 -Djqwik.database=" \
+    WITH="JAVA_TOOL_OPTIONS=${JAVA_TOOL_OPTIONS:-} -Dseeds=3 -Draft.seeds=20 -DforkCount=2 -Djqwik.database=" \
         beside "unit core codec entry simulator"
     stage build
     stage cluster-tests --basic -Dpgreplica.cheap=true
@@ -104,25 +104,28 @@ stages_of_test_more() {
 # The cluster tests of the turn $1 on this machine's server, and beside them a few on 17, 18 or 19, and on 16.
 cluster_tests_of_turn() {
     # Small WAL segments, a password that is quick to check, and standbys that begin without a clone.
-    local version others=() cheap=-Dpgreplica.cheap=true
+    local version versions=() others=() cheap=-Dpgreplica.cheap=true
     for version in $(fetched $((17 + $1 % 3))); do
+        versions+=("$version")
         others+=("cluster-tests --pg $version --essential --turn=$1 $cheap -Dcluster.forks=2")
     done
     for version in $(fetched 16); do
+        versions+=("$version")
         others+=("cluster-tests --pg $version --essential -Dtest=KilledPrimaryTest#allProcessesKilled")
     done
+    [ ${#versions[@]} = 0 ] || stage servers "${versions[@]}"
     # These few tests take less time than the compiler's optimiser would.
-    NICE=0 OTHERS_CFLAGS="-O0 -g0" beside "${others[@]}"
+    NICE=0 WITH="OTHERS_CFLAGS=-O0 -g0" beside "${others[@]}"
     stage cluster-tests --turn="$1" "$cheap"
 }
 
 # Fetches the servers of the major versions $@, except this machine's own, and prints the versions that are there.
-# Where nothing may be skipped it prints the others, too, so that their stages fail.
+# Where nothing may be skipped it prints all, and leaves the fetching to their stages.
 fetched() {
     local version
     for version in "$@"; do
         [ "$version" != "$OWN" ] || continue
-        if [ -n "$LISTING" ] || (servers "$version" >/dev/null) || [ -n "${PGREPLICA_SKIPS:-}" ]; then
+        if [ -n "$LISTING${PGREPLICA_SKIPS:-}" ] || (servers "$version" >/dev/null); then
             echo "$version"
         else
             say "NOT TESTED on PostgreSQL $version, which cannot be fetched here"
@@ -232,8 +235,7 @@ stages_of_change() {
         [ ${#tests[@]} = 0 ] || printf '%s\n' "${tests[@]}"
     )
     if [ ${#tests[@]} -gt "$MOST_CLUSTER_TESTS" ]; then
-        [ -n "$LISTING" ] ||
-            say "NOT TESTED here: ./dev cluster-tests -Dtest=$(with_commas "${tests[@]:MOST_CLUSTER_TESTS}")"
+        say "NOT TESTED here: ./dev cluster-tests -Dtest=$(with_commas "${tests[@]:MOST_CLUSTER_TESTS}")"
         tests=("${tests[@]:0:MOST_CLUSTER_TESTS}")
     fi
     [ -z "${tests[*]}" ] || stage cluster-tests "-Dtest=$(with_commas "${tests[@]}")"
