@@ -35,6 +35,11 @@ public final class Cluster implements AutoCloseable {
     public static final Duration PRIMARY_LIMIT = Await.LIMIT.dividedBy(3);
     public static final Duration WHOLE_LIMIT = Await.LIMIT;
 
+    /** Stands in for sync_state before CREATE EXTENSION. The setting can be a moment ahead of the Raft log. */
+    private static final String SYNC_STATE_WITHOUT_EXTENSION = """
+            select case current_setting('pg_replica.sync_mode') when 'off' then ''
+                   else coalesce(nullif(current_setting('synchronous_standby_names'), ''), 'nobody yet') end""";
+
     private static final Set<Cluster> OWNED = ConcurrentHashMap.newKeySet();
 
     static {
@@ -202,12 +207,15 @@ public final class Cluster implements AutoCloseable {
 
     /** In a synchronous mode, a standby that streams can take over only once it is in the sync set. */
     private boolean countsAllStandbys(NodeStatus primary) {
-        var state = primary.extension().map(told -> told.columns().get("sync_state")).orElse("");
-        if (state.isEmpty() || nodes.size() == 1) return true;
-        var quorum = Pattern.compile("ANY (\\d+) ").matcher(state);
-        if (!quorum.lookingAt() || Integer.parseInt(quorum.group(1)) < (voters.size() - 1) / 2) return false;
+        if (nodes.size() == 1) return true;
+        var server = node(primary.name());
         try {
-            return node(primary.name()).sql("select application_name from pg_stat_replication").column(0).stream()
+            var state = primary.extension().isEmpty() ? server.sql(SYNC_STATE_WITHOUT_EXTENSION).single()
+                    : primary.extension().map(told -> told.columns().get("sync_state")).orElse("");
+            if (state.isEmpty()) return true;
+            var quorum = Pattern.compile("ANY (\\d+) ").matcher(state);
+            if (!quorum.lookingAt() || Integer.parseInt(quorum.group(1)) < (voters.size() - 1) / 2) return false;
+            return server.sql("select application_name from pg_stat_replication").column(0).stream()
                     .filter(name -> state.contains('"' + name + '"')).count() >= nodes.size() - 1;
         } catch (HarnessException gone) {
             return false;

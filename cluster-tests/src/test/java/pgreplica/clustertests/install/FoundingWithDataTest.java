@@ -55,6 +55,7 @@ class FoundingWithDataTest {
             assertThat(cluster.awaitWhole().awaitPrimary()).isEqualTo(primary);
             for (var node : cluster.nodes())
                 assertThat(node.log()).as("log of " + node).doesNotContain("clones this node");
+            cluster.prepareLedger();
             primary.kill();
             var next = cluster.awaitPrimaryOtherThan(primary);
             assertThat(next.sql("select count(*) from orders").single()).isEqualTo("2000");

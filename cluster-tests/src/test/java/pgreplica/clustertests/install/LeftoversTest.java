@@ -152,7 +152,7 @@ class LeftoversTest {
     @Guards(P11)
     @Tag("turn")
     void checkNamesWhatCommitsWaitForAndTablesThatARestartEmpties() throws Exception {
-        SharedCluster.use(cluster -> {
+        try (var cluster = Cluster.of(3).syncMode("off").start()) {
             var primary = cluster.awaitPrimary();
             assertThat(problem(primary, "unlogged tables")).isEmpty();
             primary.sql("create unlogged table forgetful (i int)");
@@ -161,27 +161,21 @@ class LeftoversTest {
 
             assertThat(problem(primary, "synchronous_standby_names")).isEmpty();
             primary.sql("alter system set synchronous_standby_names = 'standby1'");
-            try {
-                primary.sql("select pg_reload_conf()");
-                Await.condition("check() names the setting", LIMIT,
-                        () -> problem(primary, "synchronous_standby_names").contains("sync_mode is off"),
-                        primary::describe);
-                var waiting = SentStatement.send(primary, "create table waits ()").awaitWaiting();
-                Await.condition("check() tells of commits that hang", LIMIT,
-                        () -> problem(primary, "waiting commits").contains("standby1"), primary::describe);
-                assertThat(waiting.isAnswered()).isFalse();
-                primary.sql("alter system reset synchronous_standby_names");
-                primary.sql("select pg_reload_conf()");
-                assertThat(waiting.await()).isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
-            } finally {
-                primary.sql("alter system reset synchronous_standby_names");
-                primary.sql("select pg_reload_conf()");
-            }
+            primary.sql("select pg_reload_conf()");
+            Await.condition("check() names the setting", LIMIT,
+                    () -> problem(primary, "synchronous_standby_names").contains("sync_mode is off"),
+                    primary::describe);
+            var waiting = SentStatement.send(primary, "create table waits ()").awaitWaiting();
+            Await.condition("check() tells of commits that hang", LIMIT,
+                    () -> problem(primary, "waiting commits").contains("standby1"), primary::describe);
+            assertThat(waiting.isAnswered()).isFalse();
+            primary.sql("alter system reset synchronous_standby_names");
+            primary.sql("select pg_reload_conf()");
+            assertThat(waiting.await()).isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
             primary.awaitRole(NodeStatus.Role.PRIMARY, LIMIT);
             Await.condition("nothing waits any more", LIMIT, () -> problem(primary, "waiting commits").isEmpty(),
                     primary::describe);
-            primary.sql("app", "drop table waits");
-        });
+        }
     }
 
     @Test

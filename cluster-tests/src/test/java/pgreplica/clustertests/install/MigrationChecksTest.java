@@ -103,7 +103,7 @@ class MigrationChecksTest {
             reload(primary, Map.of(NAMES, "n2", "pg_replica.sync_mode", "off"));
             assertThatThrownBy(() -> install(primary, found(cluster)))
                     .hasMessageContainingAll(primary.files().config().toString(), "would wait forever");
-            reload(primary, Map.of(NAMES, ""));
+            reload(primary, Map.of(NAMES, "", "pg_replica.sync_mode", "off"));
             var join = JoinTest.joinIn(install(primary, found(cluster))) + ")";
 
             reload(standby, Map.of(NAMES, "n1"));

@@ -183,7 +183,7 @@ class ProceduresTest {
     @Tag("turn")
     void aClientThatWasAheadOfTheStandbysGoesOnWithoutThatWal() throws IOException {
         // The client may need more than the 5 s after which standbys that receive nothing are not promoted.
-        try (var cluster = Cluster.of(3).set("pg_replica.max_failover_lag", "1GB").start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").set("pg_replica.max_failover_lag", "1GB").start()) {
             var former = cluster.awaitPrimary();
             var received = directory(former, "received");
             former.sql("select pg_create_physical_replication_slot('client', true)");

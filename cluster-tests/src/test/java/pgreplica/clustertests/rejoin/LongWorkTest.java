@@ -34,7 +34,7 @@ class LongWorkTest {
     @Test
     @Guards({P7, P8, P11})
     void aCloningNodeObeysVotesAndTellsItsProgress() {
-        try (var cluster = Cluster.of(3).set("pg_replica.clone_max_rate", "900MB").start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").set("pg_replica.clone_max_rate", "900MB").start()) {
             var source = cluster.awaitPrimary();
             source.sql("app", "create table bulk as select i, repeat('x', 200) from generate_series(1, 200000) i",
                     LIMIT);
@@ -71,7 +71,7 @@ class LongWorkTest {
     @Guards({P7, P8, P11})
     @Tag("turn")
     void aRewindingNodeObeysVotesAndTellsItsProgress() {
-        try (var cluster = Cluster.of(3).start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").start()) {
             var rewinding = cluster.awaitPrimary();
             var files = Checks.dataFileIdentity(rewinding);
             Checks.commitUnreplicated(rewinding, 20);

@@ -161,7 +161,8 @@ class RejoinTest {
             var files = Checks.dataFileIdentity(former);
             Checks.commitUnreplicated(former, 5);
             former.sql("checkpoint");
-            for (int i = 0; i < 3; i++) former.sql("app", "insert into unreplicated values (" + i + ")");
+            for (int i = 0; i < 3; i++)
+                Checks.commitWithoutWaiting(former, "insert into unreplicated values (" + i + ")");
             former.kill();
             Files.writeString(former.files().data().resolve("pg_logical/replorigin_checkpoint"), "damaged");
             cluster.awaitPrimaryOtherThan(former);
@@ -200,7 +201,7 @@ class RejoinTest {
             var former = cluster.nodes().getFirst();
             try (var disk = SmallDisk.atWal(former, 512)) {
                 cluster.startAll();
-                cluster.awaitWhole();
+                cluster.awaitWhole().prepareLedger();
                 var files = Checks.dataFileIdentity(former);
                 Checks.commitUnreplicated(former, 10);
                 former.kill();
@@ -233,12 +234,12 @@ class RejoinTest {
             var former = cluster.nodes().getFirst();
             try (var _ = SmallDisk.underState(former, 80)) {
                 cluster.startAll();
-                cluster.awaitWhole();
+                cluster.awaitWhole().prepareLedger();
                 var files = Checks.dataFileIdentity(former);
                 Checks.commitUnreplicated(former, 1);
                 for (int segment = 0; segment < 6; segment++) {
                     former.sql("select pg_switch_wal()");
-                    former.sql("app", "insert into unreplicated values (" + segment + ")");
+                    Checks.commitWithoutWaiting(former, "insert into unreplicated values (" + segment + ")");
                 }
                 former.kill();
                 cluster.awaitPrimaryOtherThan(former);
@@ -333,7 +334,7 @@ class RejoinTest {
     @Test
     @Guards(P11)
     void aNodeWhoseServerDoesNotStartVotes() throws IOException {
-        try (var cluster = Cluster.of(3).start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").start()) {
             var primary = cluster.awaitPrimary();
             var damaged = cluster.others(primary).getFirst();
             var wal = damaged.files().data().resolve("pg_wal");

@@ -79,6 +79,7 @@ class RejoinedDataTest {
             long mark = standby.logMark();
             var database = "base/" + source.sql("select oid from pg_database where datname = 'template0'").single();
             moveToAnotherDisk(former, database); // it is asked for the copy first
+            cluster.awaitWhole();
             source.sql("select pg_replica.reinit('" + standby + "')");
             standby.awaitLog("has prepared the data directory", mark, LIMIT);
             standby.awaitStreaming(LIMIT);

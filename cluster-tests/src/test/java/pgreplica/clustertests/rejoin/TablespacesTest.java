@@ -86,7 +86,7 @@ class TablespacesTest {
         var rewound = cluster.awaitPrimary();
         var files = Checks.dataFileIdentity(rewound);
         Checks.commitUnreplicated(rewound, 10);
-        rewound.sql("app", "delete from far where i % 2 = 0");
+        Checks.commitWithoutWaiting(rewound, "delete from far where i % 2 = 0");
         rewound.kill();
         cluster.awaitPrimaryOtherThan(rewound).sql("app",
                 "insert into far select i, 'new' from generate_series(1, 100) i");
@@ -110,7 +110,7 @@ class TablespacesTest {
     void clientsHoldAllSessionsOfTheSource() throws IOException {
         link(unlinked, place(unlinked));
         cluster.startAll();
-        cluster.awaitWhole();
+        cluster.awaitWhole().prepareLedger();
         var former = cluster.awaitPrimary();
         var files = Checks.dataFileIdentity(former);
         Checks.commitUnreplicated(former, 10);
@@ -131,7 +131,7 @@ class TablespacesTest {
     void aCloneKeepsTheCommitsOfAFormerPrimaryWithoutAPlaceForARewind() throws IOException {
         link(unlinked, place(unlinked));
         cluster.startAll();
-        cluster.awaitWhole();
+        cluster.awaitWhole().prepareLedger();
         var former = cluster.awaitPrimary();
         Checks.commitUnreplicated(former, 5);
         former.sql("checkpoint");
@@ -166,6 +166,8 @@ class TablespacesTest {
     @Guards({P8, P11})
     @Tag("turn")
     void aPlaceThatIsAnotherServersIsNotTouched() throws IOException, InterruptedException {
+        // The successor of the founder has no standby for a while.
+        cluster.nodes().forEach(node -> node.reconfigure(Map.of("pg_replica.sync_mode", "off")));
         link(unlinked, place(founder));
         cluster.startAll();
         linked.awaitStreaming(LIMIT);

@@ -137,7 +137,8 @@ class StartWithoutPgReplicaTest {
 
     private static void writeAlone(Node node) throws IOException {
         Files.deleteIfExists(signalOf(node));
-        startWithoutLibrary(node).sql("create table written_alone as select 1");
+        // The server still has the cluster's synchronous_standby_names.
+        startWithoutLibrary(node).sql("set synchronous_commit = local; create table written_alone as select 1");
         node.stop();
     }
 

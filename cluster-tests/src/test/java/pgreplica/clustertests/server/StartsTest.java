@@ -360,7 +360,8 @@ public class StartsTest {
     @Test
     @Guards({P11, P14})
     void aServerWhoseFilesAreGoneStartsAnewOrVotesUntilTheyAreBack() throws IOException {
-        try (var cluster = Cluster.of(3).set("shared_preload_libraries", "pg_replica, pg_stat_statements").start()) {
+        try (var cluster = Cluster.of(3).syncMode("off")
+                .set("shared_preload_libraries", "pg_replica, pg_stat_statements").start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             var node = cluster.others(primary).getFirst();
             var library = file(cluster.blueprint().home(), "pg_stat_statements.so");

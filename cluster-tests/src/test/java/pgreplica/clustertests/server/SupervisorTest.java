@@ -36,6 +36,7 @@ class SupervisorTest {
             cluster.startAll();
             assertThat(cluster.awaitWhole().awaitPrimary()).isEqualTo(former);
             Await.condition("it is ready", LIMIT, () -> manager.told().contains(READY), former::describe);
+            cluster.prepareLedger();
             var postmaster = former.postmaster();
             manager.forget();
 

@@ -210,7 +210,7 @@ class ConfigurationTest {
     @Test
     @Guards(P11)
     void aServerThatFailsToRestartKeepsItsVote() throws IOException {
-        try (var cluster = Cluster.of(3).start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").start()) {
             var primary = cluster.awaitPrimary();
             var node = cluster.others(primary).getFirst();
             long mark = node.logMark();

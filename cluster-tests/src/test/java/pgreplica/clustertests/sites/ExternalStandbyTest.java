@@ -43,7 +43,7 @@ class ExternalStandbyTest {
             // Only the external standby gets this row.
             ProcessTable.signal("STOP", former.sql("select pid from pg_stat_replication where usename <> 'reports'")
                     .column(0).stream().map(Long::valueOf).toList());
-            former.sql("app", "insert into rows values (2)");
+            Checks.commitWithoutWaiting(former, "insert into rows values (2)");
             Sites.awaitRows(outside, 2);
             former.kill();
             var next = cluster.awaitPrimaryOtherThan(former);

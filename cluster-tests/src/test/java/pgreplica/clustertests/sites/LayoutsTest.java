@@ -241,7 +241,8 @@ class LayoutsTest {
                         Files.readString(node.files().hba()).replace("127.0.0.1/32", "::1/128"));
             }
             cluster.startAll();
-            var former = cluster.awaitWhole().awaitPrimary();
+            cluster.awaitWhole().prepareLedger();
+            var former = cluster.awaitPrimary();
             assertThat(former.sql("select distinct host(client_addr) from pg_stat_replication").single())
                     .isEqualTo("::1");
             former.kill();

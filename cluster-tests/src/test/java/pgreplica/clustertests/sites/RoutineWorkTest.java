@@ -139,7 +139,7 @@ class RoutineWorkTest {
     private void found(List<Node> nodes) throws IOException {
         for (var node : nodes) startOrdinary(node);
         assertThat(JoinTest.install(nodes.getFirst(), "found('" + list(nodes) + "')"))
-                .contains("pg_replica.sync_mode = off");
+                .doesNotContain("is asynchronous");
         for (var node : nodes.subList(1, 3)) JoinTest.install(node, joinCall(nodes));
         nodes.reversed().forEach(Node::restart);
     }

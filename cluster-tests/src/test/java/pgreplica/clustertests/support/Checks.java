@@ -29,6 +29,9 @@ public final class Checks {
     /** Allows for at most 100 ms between the last heartbeat and the fault, and for a busy machine. */
     static final Duration TOLERANCE = Duration.ofMillis(400);
 
+    private static final String WITHOUT_WAITING = "set pg_replica.allow_weaker_commit = on;"
+            + " set synchronous_commit = local;";
+
     private Checks() {}
 
     /** P2: from the first commit of the new primary on, the old one acknowledged nothing. */
@@ -144,6 +147,11 @@ public final class Checks {
         node.awaitLog("starts the server again after a crash", mark, LIMIT);
     }
 
+    /** Runs this in the database "app". Its commit waits for no standby, in any mode. */
+    public static void commitWithoutWaiting(Node primary, String sql) {
+        primary.sql("app", WITHOUT_WAITING + sql);
+    }
+
     /**
      * Commits on the primary that no standby receives: its walsenders are frozen, so the clients alone know of them.
      */
@@ -152,6 +160,7 @@ public final class Checks {
         // No login follows the freeze. On a busy machine logins take so long that the primary records that its standbys
         // lack commits, and then none of them is promoted (rule 95).
         try (var session = Session.open(primary.superuser("app"), limit)) {
+            session.query(WITHOUT_WAITING, limit);
             primary.freezeTitled("walsender");
             session.query("create table if not exists unreplicated (i int)", limit);
             for (int i = 0; i < rows; i++) session.query("insert into unreplicated values (" + i + ")", limit);
@@ -169,7 +178,7 @@ public final class Checks {
         checkpoint(primary);
         primary.sql("select pg_switch_wal()");
         checkpoint(primary);
-        for (int i = 0; i < 3; i++) primary.sql("app", "insert into unreplicated values (" + i + ")");
+        for (int i = 0; i < 3; i++) commitWithoutWaiting(primary, "insert into unreplicated values (" + i + ")");
         var needed = primary.sql("select pg_walfile_name(redo_lsn) from pg_control_checkpoint()").single();
         primary.kill();
         removeSegmentsBefore(primary, needed);

@@ -120,7 +120,7 @@ class OrderlyStopTest {
     @Guards({P4, P11, P16})
     @Tag("turn")
     void sigtermToAllProcessesLosesNothing(boolean standbysLag) {
-        try (var cluster = Cluster.of(3).start()) {
+        try (var cluster = Cluster.of(3).syncMode(standbysLag ? "off" : "auto").start()) {
             var former = cluster.awaitWhole().awaitPrimary();
             former.sql("app", "set role app; create table late (id int)");
             if (standbysLag) cluster.others(former).forEach(standby -> standby.freezeTitled("walreceiver"));

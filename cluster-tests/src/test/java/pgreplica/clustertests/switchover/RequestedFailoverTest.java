@@ -47,7 +47,7 @@ class RequestedFailoverTest {
     @Guards(P4)
     @Tag("turn")
     void aPrimaryIsNotGivenUpForStandbysThatLackItsLastCommits() {
-        try (var cluster = Cluster.of(3).start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").start()) {
             var n1 = cluster.awaitPrimary();
             var writer = cluster.startWriter().awaitRows(50);
             cluster.others(n1).forEach(Quorums::stopReceiving);
@@ -76,7 +76,8 @@ class RequestedFailoverTest {
     @Test
     @Guards(P4)
     void asynchronousCommitsAreHandedOverAsWell() throws Exception {
-        try (var cluster = Cluster.of(3).set("wal_writer_delay", "10s").set("pg_replica.handover_patience", "30s")
+        try (var cluster = Cluster.of(3).syncMode("off").set("wal_writer_delay", "10s")
+                .set("pg_replica.handover_patience", "30s")
                 .start()) {
             var former = cluster.awaitPrimary();
             former.sql("create table unwaited (i int)");
