@@ -117,7 +117,7 @@ class AdoptTest {
     @Guards(P11)
     @Tag("turn")
     void aLastPrimaryWhoseRestoreRunsOutOfWalIsNotWaitedFor(boolean hasAnyWal, String command) throws IOException {
-        try (var cluster = withArchive(Cluster.of(3).set("autovacuum", "off"))) {
+        try (var cluster = withArchive(Cluster.of(3).syncMode("off").set("autovacuum", "off"))) {
             var node = cluster.awaitPrimary();
             takeBackup(cluster, node);
             node.sql("create table orders as select generate_series(1, 100)");
@@ -142,7 +142,7 @@ class AdoptTest {
     @Guards(P16)
     @Tag("turn")
     void aLastPrimaryWhoseArchiveHasMoreCommitsIsWaitedForWhileItsTargetIsCorrected() throws IOException {
-        try (var cluster = withArchive(Cluster.of(3))) {
+        try (var cluster = withArchive(Cluster.of(3).syncMode("off"))) {
             var node = cluster.awaitPrimary();
             takeBackup(cluster, node);
             OldDataTest.lockOutTheStandbys(node);

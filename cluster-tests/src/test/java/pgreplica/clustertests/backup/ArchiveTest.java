@@ -183,7 +183,8 @@ class ArchiveTest {
     @Guards({P4, P5})
     @Tag("turn")
     void theHistoryOfATimelineThatWasGivenUpStaysInTheArchive() throws IOException {
-        try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false").start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").set("archive_mode", "on").set("archive_command", "false")
+                .start()) {
             var first = cluster.awaitWhole().awaitPrimary();
             var archive = Files.createDirectory(first.files().home().resolve("archive"));
             Account.forServers().own(archive);
@@ -212,7 +213,8 @@ class ArchiveTest {
     @Guards({P4, P11})
     @Tag("turn")
     void aPartialSegmentThatTwoPromotionsArchiveStopsNothing() throws IOException {
-        try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false").start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").set("archive_mode", "on").set("archive_command", "false")
+                .start()) {
             var first = cluster.awaitWhole().awaitPrimary();
             var archive = openArchive(cluster, first);
             var second = cluster.others(first).getFirst();

@@ -24,7 +24,7 @@ class LaterCommitsTest {
     @ValueSource(strings = {"prepared", "in a removed segment"})
     @Guards(P16)
     void aLastPrimaryIsWaitedForAsLongAsItsFurtherWalMayHaveACommit(String commit) throws IOException {
-        try (var cluster = Cluster.of(3).set("max_prepared_transactions", "2").set("autovacuum", "off")
+        try (var cluster = Cluster.of(3).syncMode("off").set("max_prepared_transactions", "2").set("autovacuum", "off")
                 .set("pg_replica.last_primary_wait", "15s").start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             var standbys = cluster.others(primary);

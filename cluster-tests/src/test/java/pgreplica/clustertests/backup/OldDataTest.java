@@ -30,7 +30,7 @@ class OldDataTest {
     @Test
     @Guards({P4, P11})
     void aStandbyThatWasOffWaitsForThePrimaryUntilAnOperatorAcceptsTheLoss() {
-        try (var cluster = Cluster.of(3).set("pg_replica.last_primary_wait", "0").create()) {
+        try (var cluster = Cluster.of(3).syncMode("off").set("pg_replica.last_primary_wait", "0").create()) {
             var primary = cluster.node("n1");
             var standby = cluster.node("n2");
             var witness = cluster.node("n3");
@@ -71,7 +71,7 @@ class OldDataTest {
     @Test
     @Guards({P4, P11})
     void afterAStartOfAllServersTheLastPrimaryIsWaitedForAsLongAsTheSettingSays() {
-        try (var cluster = Cluster.of(3).start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").start()) {
             var primary = cluster.awaitPrimary();
             var standbys = cluster.others(primary);
             cluster.killAll();
@@ -95,7 +95,7 @@ class OldDataTest {
     @CsvSource({"95, state", "97, state", "97, identity", "95, both", "97, both"})
     @Guards(P16)
     void aLastPrimaryWithoutItsStateDirectoryKeepsItsCommitsForAdoption(int rule, String lost) throws IOException {
-        try (var cluster = Cluster.of(3).start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             var standbys = cluster.others(primary);
             var rules = lockOutTheStandbys(primary);
@@ -118,7 +118,7 @@ class OldDataTest {
     @Test
     @Guards(P16)
     void aLastPrimaryWhoseDataWasCopiedAfterACrashKeepsItsCommitsForAdoption() throws IOException {
-        try (var cluster = Cluster.of(3).start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             var rules = lockOutTheStandbys(primary);
             primary.sql("create table orders as select generate_series(1, 100)");
@@ -137,7 +137,7 @@ class OldDataTest {
     @Test
     @Guards(P11)
     void aLastPrimaryWhoseDataWasCopiedWithoutItsWalIsNotWaitedFor() throws IOException {
-        try (var cluster = Cluster.of(3).start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             primary.sql("create table orders as select generate_series(1, 100)");
             cluster.others(primary).forEach(standby -> Checks.awaitReceived(standby, primary));
@@ -155,7 +155,8 @@ class OldDataTest {
     @Test
     @Guards(P4)
     void theLeaderThatHasWaitedForTheLastPrimaryCompletesItsPromotion() {
-        try (var cluster = Cluster.of(3).set("pg_replica.election_timeout", "1s").set("autovacuum", "off")
+        try (var cluster = Cluster.of(3).syncMode("off").set("pg_replica.election_timeout", "1s")
+                .set("autovacuum", "off")
                 .set("pg_replica.last_primary_wait", "35s").start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             var ahead = cluster.others(primary).getFirst();
@@ -184,7 +185,7 @@ class OldDataTest {
     @Test
     @Guards(P11)
     void aLastPrimaryWithoutStateAndIdentityKeepsItsDataIfTheLossIsAccepted() throws IOException {
-        try (var cluster = Cluster.of(3).start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             var rules = lockOutTheStandbys(primary);
             primary.sql("create table orders as select generate_series(1, 100)");
@@ -210,7 +211,7 @@ class OldDataTest {
     @CsvSource({"state, off", "identity, off", "both, on"})
     @Guards(P11)
     void aLastPrimaryWhoseFurtherWalHasNoCommitIsNotWaitedFor(String lost, String archive) throws IOException {
-        try (var cluster = Cluster.of(3).set("archive_mode", archive).set("archive_command", "true")
+        try (var cluster = Cluster.of(3).syncMode("off").set("archive_mode", archive).set("archive_command", "true")
                 .set("autovacuum", "off").start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             var standbys = cluster.others(primary);

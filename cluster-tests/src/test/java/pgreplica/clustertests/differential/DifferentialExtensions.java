@@ -64,7 +64,7 @@ class DifferentialExtensions {
     }
 
     private static Map<String, String> seen(boolean plain, String mode, String libraries) throws Exception {
-        return Comparison.seen(plain, builder -> builder.set("shared_preload_libraries", libraries)
+        return Comparison.seen(plain, builder -> builder.syncMode(mode).set("shared_preload_libraries", libraries)
                 .set("max_worker_processes", "16").set("cron.use_background_workers", "on")
                 .set("auto_explain.log_min_duration", "10s"), side -> act(side, mode));
     }

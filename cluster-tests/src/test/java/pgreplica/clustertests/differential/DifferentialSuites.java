@@ -46,8 +46,7 @@ class DifferentialSuites {
         var nodes = new TreeMap<String, String>();
         for (var mode : List.of("off", "quorum")) {
             once.forEach((test, result) -> plain.put(test + " in " + mode, result));
-            Comparison.seen(false, DifferentialSuites::configure, side -> {
-                if (mode.equals("quorum")) side.makeSynchronous();
+            Comparison.seen(false, builder -> configure(builder.syncMode(mode)), side -> {
                 runBoth(side);
                 allHoldTheSame(side, mode);
                 side.switchOver();

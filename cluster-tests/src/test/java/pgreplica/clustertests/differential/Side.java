@@ -130,12 +130,13 @@ public final class Side implements AutoCloseable {
 
     // ---- what is done in another way on each side
 
-    /** From now on commits wait for one of the two standbys. */
+    /** From now on commits wait for one of the two standbys. On nodes they do so by default. */
     void makeSynchronous() {
-        for (var node : cluster.nodes()) {
-            node.sql(plain ? "alter system set synchronous_standby_names = 'ANY 1 (*)'"
-                    : "alter system set pg_replica.sync_mode = quorum");
-            node.sql("select pg_reload_conf()");
+        if (plain) {
+            for (var node : cluster.nodes()) {
+                node.sql("alter system set synchronous_standby_names = 'ANY 1 (*)'");
+                node.sql("select pg_reload_conf()");
+            }
         }
         var primary = primary();
         if (!plain) Quorums.awaitOneMind(cluster, 1, cluster.others(primary));

@@ -59,9 +59,12 @@ class BlockedLogTest {
                     .single()).isEqualTo("blocked");
 
             former.kill();
-            Await.condition(other + " takes writes", Cluster.PRIMARY_LIMIT, other::isWritable, other::describe);
+            // Its commits need the blocked standby, whose WAL receiver logs before it streams.
+            Await.condition(other + " is promoted", Cluster.PRIMARY_LIMIT,
+                    () -> other.sql("select pg_is_in_recovery()").single().equals("f"), other::describe);
             blocked.thaw();
             blocked.awaitStreaming(LIMIT);
+            assertThat(cluster.awaitPrimary()).isEqualTo(other);
             var search = List.of("grep", "-rq", "took this message", blocked.files().data().resolve("log").toString());
             Await.condition("what was kept is logged", Cluster.PRIMARY_LIMIT, () -> Exec.attempt(search).ok(),
                     blocked::describe);

@@ -30,12 +30,13 @@ class KilledPrimaryTest {
     /** Asynchronous standbys follow within this time, also on a machine that does other things. */
     private static final long LAST_MOMENTS_NANOS = Duration.ofSeconds(1).toNanos();
 
-    @Test
-    @Guards({P2, P4, P7, P11})
+    @ParameterizedTest
+    @ValueSource(strings = {"auto", "off"})
+    @Guards({P2, P3, P4, P7, P11})
     @Tag("essential")
     @Tag("turn")
-    void allProcessesKilled() {
-        try (var cluster = Cluster.of(3).start()) {
+    void allProcessesKilled(String mode) {
+        try (var cluster = Cluster.of(3).syncMode(mode).start()) {
             var primary = cluster.awaitPrimary();
             var files = Checks.dataFileIdentity(primary);
             var writer = cluster.startWriter().awaitRows(200);
@@ -47,7 +48,9 @@ class KilledPrimaryTest {
             primary.start().awaitStreaming(LIMIT);
             writer.awaitRows(50).stop();
             assertThat(cluster.awaitPrimary().name()).as("the old primary disturbed nobody").isEqualTo(promoted.name());
-            Checks.lossIsConfinedTo(writer.acknowledgedButMissingFrom(promoted), primary, killed - LAST_MOMENTS_NANOS);
+            var lost = writer.acknowledgedButMissingFrom(promoted);
+            if (mode.equals("off")) Checks.lossIsConfinedTo(lost, primary, killed - LAST_MOMENTS_NANOS);
+            else assertThat(lost).isEmpty();
             assertThat(Checks.dataFileIdentity(primary)).as("not cloned").isEqualTo(files);
             cluster.awaitWhole();
             Checks.allNodesIdentical(cluster);
@@ -136,8 +139,7 @@ class KilledPrimaryTest {
             cluster.awaitWhole();
             writer.awaitRows(20).stop();
             assertThat(primary.postmaster()).as("the postmaster lives").contains(postmaster);
-            var now = cluster.awaitPrimary();
-            Checks.lossIsConfinedTo(writer.acknowledgedButMissingFrom(now), primary, killed - LAST_MOMENTS_NANOS);
+            assertThat(writer.acknowledgedButMissingFrom(cluster.awaitPrimary())).isEmpty();
             Checks.allNodesIdentical(cluster);
         }
     }

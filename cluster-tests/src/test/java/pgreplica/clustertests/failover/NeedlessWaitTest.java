@@ -33,14 +33,14 @@ import pgreplica.harness.run.Ports;
 import pgreplica.harness.run.ProcessTable;
 import pgreplica.harness.wire.Session;
 
-/** Faults of an asynchronous cluster in which waiting, or a failover, would save nothing. */
+/** Faults in which waiting, or a failover, would save nothing. */
 @Tag("cluster")
 class NeedlessWaitTest {
     @Test
     @Tag("turn")
     @Guards(P11)
     void standbysThatCrashAsThePrimaryIsLostDoNotWaitForIt() {
-        try (var cluster = Cluster.of(3).start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             var victims = cluster.others(primary).stream()
                     .flatMap(standby -> standby.processesTitled("checkpointer").stream()).toList();
@@ -80,7 +80,7 @@ class NeedlessWaitTest {
     }
 
     private static void missACheckpointAndTakeOver(Consumer<Node> losePrimary) {
-        try (var cluster = Cluster.of(3).set("autovacuum", "off").create()) {
+        try (var cluster = Cluster.of(3).syncMode("off").set("autovacuum", "off").create()) {
             var standby = cluster.node("n2");
             cluster.node("n3").reconfigure(Map.of("pg_replica.witness", "on"));
             cluster.startAll();
@@ -103,7 +103,7 @@ class NeedlessWaitTest {
     @Tag("turn")
     @Guards(P11)
     void aPrimaryThatWasStoppedIsNotWaitedForAfterARestartOfAllNodes() {
-        try (var cluster = Cluster.of(3).set("autovacuum", "off").create()) {
+        try (var cluster = Cluster.of(3).syncMode("off").set("autovacuum", "off").create()) {
             var standby = cluster.node("n2");
             var witness = cluster.node("n3");
             witness.reconfigure(Map.of("pg_replica.witness", "on"));
@@ -157,7 +157,7 @@ class NeedlessWaitTest {
     @Guards(P11)
     void writesGoOnWhileTheStandbysCannotWrite() throws IOException {
         assumeTrue(Account.isRoot(), "mounting needs root");
-        try (var cluster = Cluster.of(3).create();
+        try (var cluster = Cluster.of(3).syncMode("off").create();
                 var second = FaultyDisk.under(cluster.node("n2"), cluster.node("n2").files().state(), "64M");
                 var third = FaultyDisk.under(cluster.node("n3"), cluster.node("n3").files().state(), "64M")) {
             cluster.startAll();

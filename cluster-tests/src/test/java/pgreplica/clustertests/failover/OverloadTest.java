@@ -74,7 +74,7 @@ class OverloadTest {
     @Test
     @Guards(P11)
     void aPrimaryWithNoProcessLeftForWalSendersIsWaitedFor() {
-        try (var cluster = Cluster.of(3).start();
+        try (var cluster = Cluster.of(3).syncMode("off").start();
                 var load = new FollowingLoad(cluster, FollowingLoad.Limit.PROCESSES)) {
             var first = load.lastPromoted();
             Await.comesTrue(LOADED, () -> !load.lastPromoted().equals(first));

@@ -38,7 +38,7 @@ class PriorityZeroTest {
     @Test
     @Guards({P4, P11})
     void aFormerPrimaryFetchesTheTimelineThatItHasMissed() {
-        try (var cluster = Cluster.of(3).set("pg_replica.max_failover_lag", "1MB").start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").set("pg_replica.max_failover_lag", "1MB").start()) {
             var former = prepare(cluster);
             former.stop();
             failOverAfterCommits(cluster, cluster.awaitPrimaryOtherThan(former), former);
@@ -69,7 +69,7 @@ class PriorityZeroTest {
     @Test
     @Guards(P4)
     void theCommitsAreFetchedIfThePrimaryRecoversWhileItIsReplaced() {
-        try (var cluster = Cluster.of(3).set("pg_replica.max_failover_lag", "1GB").start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").set("pg_replica.max_failover_lag", "1GB").start()) {
             var primary = prepare(cluster);
             var sender = primary.sql("select pid from pg_stat_replication where application_name like 'n2%'").single();
             ProcessTable.signal("STOP", List.of(Long.parseLong(sender)));

@@ -9,6 +9,8 @@ import static pgreplica.harness.Await.LIMIT;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -20,19 +22,18 @@ import pgreplica.harness.wire.Session;
 @Tag("cluster")
 @Tag("turn")
 class IncidentTest {
-    private static final String NO_LOSS = "no data loss detected";
-    private static final String LOSS = "(the data loss is not known|data loss: at least).*";
-
-    @Test
+    @ParameterizedTest
+    @CsvSource({"auto, no data loss, no data loss(: .* were not acknowledged)?",
+            "off, no data loss detected, (the data loss is not known|data loss: at least).*"})
     @Guards(P11)
-    void eachChangeOfThePrimaryHasItsCause() {
-        try (var cluster = Cluster.of(3).set("pg_replica.election_timeout", "2s").start()) {
-            change(cluster, node -> node.sql("select pg_replica.failover()"), "switchover", NO_LOSS);
+    void eachChangeOfThePrimaryHasItsCause(String mode, String planned, String sudden) {
+        try (var cluster = Cluster.of(3).syncMode(mode).set("pg_replica.election_timeout", "2s").start()) {
+            change(cluster, node -> node.sql("select pg_replica.failover()"), "switchover", planned);
             change(cluster, node -> node.sql("postgres", "select pg_replica.restart(false, true)", LIMIT), "restart",
-                    NO_LOSS);
-            change(cluster, Node::stop, "stop", NO_LOSS).start();
-            change(cluster, Node::kill, "crash", LOSS).start();
-            change(cluster, Node::freeze, "silent host", LOSS).thaw();
+                    planned);
+            change(cluster, Node::stop, "stop", planned).start();
+            change(cluster, Node::kill, "crash", sudden).start();
+            change(cluster, Node::freeze, "silent host", sudden).thaw();
         }
     }
 

@@ -57,7 +57,7 @@ class HalfASegmentTest {
     }
 
     private Node primaryOfHalfASegment() {
-        cluster = Cluster.of(3).defaultSegments().create();
+        cluster = Cluster.of(3).syncMode("off").defaultSegments().create();
         links = new Links(cluster);
         links.between();
         cluster.startAll();

@@ -90,7 +90,7 @@ class RecoveryConflictTest {
     @Guards(P11)
     @Tag("turn")
     void maxReplayLagCancelsReportsOnTheStandbysThatAFailoverNeeds() throws IOException, SqlFailure {
-        try (var cluster = waiting(Cluster.of(3)).set("pg_replica.max_replay_lag", "16MB").start()) {
+        try (var cluster = waiting(Cluster.of(3).syncMode("off")).set("pg_replica.max_replay_lag", "16MB").start()) {
             var primary = cluster.awaitWhole().awaitPrimary();
             var needed = cluster.others(primary).getFirst();
             var spared = cluster.others(primary).getLast();
