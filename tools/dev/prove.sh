@@ -17,7 +17,7 @@ stages_of_prove() {
     done
     for layout in three five witness priority-0; do
         for version in $SUPPORTED; do stage cluster-tests --pg "$version" --essential --layout=$layout; done
-        for mode in off quorum; do
+        for mode in auto quorum off; do
             stage chaos --layout $layout --sync $mode --only machine --runs 40 --seed "$seed" $cuts
         done
     done
