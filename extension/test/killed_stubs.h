@@ -31,7 +31,6 @@ char *pgr_node_name = "n1";
 char *pgr_state_dir = "../state";
 PgrConfig pgr_config;
 int pgr_data_lock_fd = -1;
-int recovery_init_sync_method = 0;
 MemoryContext TopMemoryContext, CurrentMemoryContext;
 
 #define ANSWERS(result, function, ...) \
@@ -43,6 +42,7 @@ MemoryContext TopMemoryContext, CurrentMemoryContext;
 	void function(__VA_ARGS__) {}
 
 /* clang-format off */
+ANSWERS(false, pgr_sync_method_is_syncfs, const char *tree)
 ANSWERS(false, errstart, int level, const char *domain)
 ANSWERS(true, pgr_query_connect, PgrQuery *query, const char *conninfo)
 ANSWERS(true, pgr_conninfo_add_option, char *conninfo, size_t size, const char *name, const char *value)

@@ -18,6 +18,7 @@
 #include "base/disk_space.h"
 #include "base/files.h"
 #include "rejoin/calls.h"
+#include "settings/settings.h"
 
 #define TEXT_LIMIT (4 * 1024 * 1024)
 
@@ -130,8 +131,7 @@ pgr_file_call(char **word, StringInfo reply)
 	if (IS("COPY_TREE"))
 		return pgr_file_tree_copy(path, word[2]);
 	if (IS("SYNC_TREE"))
-		return recovery_init_sync_method == PGR_SYNC_METHOD_SYNCFS ? pgr_file_tree_syncfs(path)
-																   : pgr_file_tree_fsync(path);
+		return pgr_sync_method_is_syncfs(path) ? pgr_file_tree_syncfs(path) : pgr_file_tree_fsync(path);
 	if (IS("SET_TREE_MODES"))
 		return pgr_file_tree_set_modes(path);
 	if (IS("TREE_SIZE"))

@@ -142,6 +142,7 @@ extern int pgr_nodes_parse(const char *text, PgrNode *nodes, int max);
 
 /* settings/sync_method.c, in _PG_init. */
 extern void pgr_sync_method_choose(void);
+extern bool pgr_sync_method_is_syncfs(const char *tree);
 
 /* settings/collation.c: the libraries that this server sorts text by, in one text. */
 extern void pgr_collation_look(void); /* in _PG_init */

@@ -13,6 +13,7 @@
 
 #include "base/compat.h"
 
+#include "storage/fd.h"
 #include "utils/guc.h"
 
 #include "base/files.h"
@@ -42,10 +43,23 @@ has_many_files(void)
 	return pgr_file_tree_exceeds(".", MANY_FILES);
 }
 
+static bool
+may_choose_syncfs(void)
+{
+	return pgr_find_setting("recovery_init_sync_method")->source == PGC_S_DEFAULT && syncfs_reports_errors();
+}
+
+/* A clone can have many more files than the data directory that was counted at the start. */
+bool
+pgr_sync_method_is_syncfs(const char *tree)
+{
+	return recovery_init_sync_method == PGR_SYNC_METHOD_SYNCFS ||
+		   (may_choose_syncfs() && pgr_file_tree_exceeds(tree, MANY_FILES));
+}
+
 void
 pgr_sync_method_choose(void)
 {
-	if (pgr_find_setting("recovery_init_sync_method")->source == PGC_S_DEFAULT && syncfs_reports_errors() &&
-		has_many_files())
+	if (may_choose_syncfs() && has_many_files())
 		SetConfigOption("recovery_init_sync_method", "syncfs", PGC_POSTMASTER, PGC_S_DYNAMIC_DEFAULT);
 }

@@ -8,6 +8,7 @@ import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
 
@@ -19,7 +20,9 @@ import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Speed;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
+import pgreplica.harness.run.LoopDisk;
 
 /** What large installations have does not hold up a promotion or the return of a former primary. */
 @Tag("cluster")
@@ -45,6 +48,36 @@ class LargeSiteTest {
         }
     }
 
+    /** The node that is cloned has few files of its own. */
+    @Test
+    @Guards(P11)
+    void aCloneOfManyFilesIsSyncedByItsFileSystem() throws IOException {
+        assumeTrue(LoopDisk.isAvailable(), "no loop devices");
+        try (var cluster = Cluster.of(3).ownDisks(true).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var standby = cluster.others(primary).getFirst();
+            for (var source : cluster.others(standby)) addManyFiles(source);
+            var disk = cluster.diskOf(standby).orElseThrow();
+            long before = flushes(disk);
+            primary.sql("select pg_replica.reinit('" + standby.name() + "')");
+            Await.condition("the clone is in place", LIMIT,
+                    () -> Files.exists(standby.files().data().resolve("base/1/900000")), standby::describe);
+            standby.awaitStreaming(LIMIT);
+            assertThat(flushes(disk) - before).as("flushes of its disk").isBetween(1L, 2000L);
+        }
+    }
+
+    private static void addManyFiles(Node node) throws IOException {
+        for (int i = 0; i < 4000; i++) {
+            Account.forServers().own(Files.createFile(node.files().data().resolve("base/1/" + (900_000 + i))));
+        }
+    }
+
+    private static long flushes(LoopDisk disk) throws IOException {
+        var numbers = Files.readString(Path.of("/sys/dev/block", disk.deviceNumber(), "stat")).strip().split(" +");
+        return Long.parseLong(numbers[15]);
+    }
+
     @Test
     @Guards({P10, P11})
     @Tag("turn")
@@ -52,11 +85,7 @@ class LargeSiteTest {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitWhole().awaitPrimary();
             assertThat(former.sql(SYNC_METHOD).single()).as("with few files").isEqualTo("fsync");
-            for (var node : cluster.nodes()) {
-                for (int i = 0; i < 4000; i++) {
-                    Account.forServers().own(Files.createFile(node.files().data().resolve("base/1/" + (900_000 + i))));
-                }
-            }
+            for (var node : cluster.nodes()) addManyFiles(node);
             Checks.commitUnreplicated(former, 10);
             Checks.checkpoint(former);
             former.kill();
