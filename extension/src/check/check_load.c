@@ -21,6 +21,7 @@
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "replication/slot.h"
+#include "replication/walsender_private.h"
 #include "storage/fd.h"
 #include "storage/lwlock.h"
 #include "storage/proc.h"
@@ -39,23 +40,31 @@
 
 #define HANGS_AFTER_S 5
 
-/* How many sessions wait for a synchronous standby, and the longest of them for how many seconds. */
+/*
+ * How many sessions wait for a synchronous standby, and the longest of them for how many seconds.  One whose WAL the
+ * standbys have flushed waits for their replay.
+ */
 static int
-waiting_commits(int *longest)
+waiting_commits(int *longest, bool *all_for_replay)
 {
 	int n = 0;
 
 	*longest = 0;
+	*all_for_replay = true;
 	for (int i = 1; i <= pgstat_fetch_stat_numbackends(); i++)
 	{
 		LocalPgBackendStatus *local = PgrBackendStatus(i);
 		PgBackendStatus *status = local == NULL ? NULL : &local->backendStatus;
 		PGPROC *proc = status == NULL ? NULL : BackendPidGetProc(status->st_procpid);
+		int seconds;
 
 		if (proc == NULL || *(volatile uint32 *) &proc->wait_event_info != WAIT_EVENT_SYNC_REP)
 			continue;
 		n++;
-		*longest = Max(*longest, (int) ((GetCurrentTimestamp() - status->st_activity_start_timestamp) / USECS_PER_SEC));
+		seconds = (int) ((GetCurrentTimestamp() - status->st_activity_start_timestamp) / USECS_PER_SEC);
+		*longest = Max(*longest, seconds);
+		if (seconds >= HANGS_AFTER_S && proc->waitLSN > WalSndCtl->lsn[SYNC_REP_WAIT_FLUSH])
+			*all_for_replay = false;
 	}
 	return n;
 }
@@ -64,9 +73,19 @@ static void
 report_waiting_commits(PgrReport *to)
 {
 	int longest;
-	int n = waiting_commits(&longest);
+	bool all_for_replay;
+	int n = waiting_commits(&longest, &all_for_replay);
 	bool hang = longest >= HANGS_AFTER_S;
 
+	if (hang && all_for_replay)
+	{
+		pgr_check_judge(to, "waiting commits", psprintf("%d", n), false,
+						psprintf("a commit with synchronous_commit = remote_apply has waited for %d s for the standbys "
+								 "to replay it",
+								 longest),
+						"On the standbys, end the queries that hold replay up, or call pg_wal_replay_resume().");
+		return;
+	}
 	pgr_check_judge(to, "waiting commits", n == 0 ? "none" : psprintf("%d", n), !hang,
 					psprintf("a commit has waited for %d s for a standby that synchronous_standby_names lists: %s",
 							 longest, pgr_sync_names()),

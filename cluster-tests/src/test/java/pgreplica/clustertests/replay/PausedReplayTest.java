@@ -9,6 +9,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
+import pgreplica.clustertests.support.SentStatement;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
@@ -44,6 +45,29 @@ class PausedReplayTest {
             pause(cluster.others(cluster.awaitWhole().awaitPrimary()).getFirst());
             assertThat(failOverDuringPause(cluster).sql(STATE).single()).isEqualTo("not paused");
         }
+    }
+
+    @Test
+    @Guards(P11)
+    void checkTellsAWaitForReplayFromOneForWal() throws Exception {
+        try (var cluster = Quorums.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var standbys = cluster.others(primary);
+            standbys.forEach(PausedReplayTest::pause);
+            standbys.forEach(Quorums::stopReceiving);
+            var commit = SentStatement.send(primary, "set synchronous_commit = remote_apply; create table orders ()");
+            awaitProblem(primary, "why the standbys do not stream");
+            standbys.forEach(Quorums::thaw);
+            assertThat(awaitProblem(primary, "to replay it")).contains("remote_apply").doesNotContain("do not stream");
+            standbys.forEach(standby -> standby.sql("select pg_wal_replay_resume()"));
+            assertThat(commit.await()).isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
+        }
+    }
+
+    private static String awaitProblem(Node primary, String words) {
+        return Await.value("check() says: " + words, LIMIT, () -> primary
+                .sql("select problem || fix from pg_replica.check() where setting = 'waiting commits' and not ok")
+                .column(0).stream().filter(said -> said.contains(words)).findFirst(), primary::describe);
     }
 
     private static Node failOverDuringPause(Cluster cluster) {
