@@ -116,6 +116,11 @@ test_who_is_not(void)
 	CHECK(get(&facts, "/sync") == 503 && get(&facts, "/async") == 503);
 
 	facts = standby;
+	facts.sorts_otherwise = true;
+	CHECK(get(&facts, "/replica") == 503 && says("collation mismatch") && get(&facts, "/read-only") == 503);
+	CHECK(get(&facts, "/sync") == 503 && get(&facts, "/async") == 503 && get(&facts, "/health") == 200);
+
+	facts = standby;
 	facts.excluded = true;
 	CHECK(get(&facts, "/replica") == 503 && says("load_balance") && get(&facts, "/read-only") == 503);
 	CHECK(get(&facts, "/sync") == 503 && get(&facts, "/readiness") == 200 && get(&facts, "/health") == 200);

@@ -29,10 +29,11 @@ typedef struct PgrHttpFacts
 	int64 lease_left_ms;
 	bool reads_allowed;
 	bool streaming;
-	bool keeps_readers; /* this standby may be read without a stream, as during a failover */
-	bool excluded;		/* pg_replica.load_balance is off */
-	bool synchronous;	/* commits may wait for this standby */
-	int64 lag_bytes;	/* of what is replayed; -1: not known */
+	bool keeps_readers;	  /* this standby may be read without a stream, as during a failover */
+	bool excluded;		  /* pg_replica.load_balance is off */
+	bool sorts_otherwise; /* than the data is sorted, and pg_replica.allow_collation_mismatch is off */
+	bool synchronous;	  /* commits may wait for this standby */
+	int64 lag_bytes;	  /* of what is replayed; -1: not known */
 
 	int64 heartbeat_age_ms; /* of the node worker */
 	bool worker_alive;

@@ -23,6 +23,7 @@
 #include "http/http.h"
 #include "node/border.h"
 #include "node/worker.h"
+#include "receiver/dead_stream.h"
 #include "receiver/gate.h"
 #include "restart/restart.h"
 #include "settings/settings.h"
@@ -90,6 +91,19 @@ is_synchronous(const char *application_name)
 	return false;
 }
 
+/* The core compares the collations, and knows whether the operator allows a difference. */
+static bool
+sorts_otherwise(void)
+{
+	PgrTable checks;
+
+	(void) pgr_table_find("checks", &checks);
+	for (int i = 0; i < checks.n_rows; i++)
+		if (strcmp(pgr_table_value(&checks, i, "setting"), "collations") == 0)
+			return strcmp(pgr_table_value(&checks, i, "ok"), "false") == 0;
+	return false;
+}
+
 static void
 look_at_standby(PgrHttpFacts *facts)
 {
@@ -98,7 +112,8 @@ look_at_standby(PgrHttpFacts *facts)
 
 	facts->replayed_lsn = GetXLogReplayRecPtr(&facts->timeline);
 	facts->flushed_lsn = Max(facts->replayed_lsn, GetWalRcvFlushRecPtr(NULL, NULL));
-	facts->streaming = pgr_gate_is_streaming();
+	facts->streaming = pgr_gate_is_streaming() && !pgr_dead_stream_is_silent();
+	facts->sorts_otherwise = (facts->streaming || facts->keeps_readers) && sorts_otherwise();
 	facts->synchronous = facts->streaming && pgr_gate_upstream(&upstream) && is_synchronous(upstream.application_name);
 	end = end_of_primary(facts->streaming);
 	if (XLogRecPtrIsInvalid(end) && facts->keeps_readers)

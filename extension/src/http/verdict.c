@@ -81,6 +81,8 @@ first_unmet(int demands, const PgrHttpFacts *facts)
 		{PRIMARY_COMMITS, !standby && !facts->fence_open && !still_read, facts->fence_reason},
 		/* packaging/kubernetes/label looks for the name of this setting. */
 		{STANDBY_READS, standby && facts->excluded, "pg_replica.load_balance is off"},
+		{STANDBY_READS, facts->sorts_otherwise,
+		 "collation mismatch: the indexes of this standby can miss rows, see pg_replica.check()"},
 		{needs_stream, standby && !facts->streaming, "this standby receives nothing from a primary"},
 		{TAKES_SESSIONS | (standby ? STANDBY_READS : 0), !facts->takes_sessions, "the server takes no new sessions"},
 		{STANDBY_READS, standby && !facts->reads_allowed,

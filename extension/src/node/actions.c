@@ -23,6 +23,7 @@
 #include "node/worker.h"
 #include "peers/connections.h"
 #include "remote/other_cluster.h"
+#include "receiver/dead_stream.h"
 #include "receiver/failover_slots.h"
 #include "receiver/gate.h"
 #include "receiver/recovery_target.h"
@@ -448,7 +449,9 @@ run(PgrLoop *loop, const PgrAction *action)
 			break;
 		case PGR_ACTION_KeepReaders:
 			pg_atomic_write_u64(&pgr_worker->readers_lsn, (uint64) action->KeepReaders.end);
-			pg_atomic_write_u64(&pgr_worker->readers_until_ms, (uint64) action->KeepReaders.until_ms);
+			/* The core takes a silent stream for a working one. */
+			pg_atomic_write_u64(&pgr_worker->readers_until_ms,
+								pgr_dead_stream_is_silent() ? 0 : (uint64) action->KeepReaders.until_ms);
 			break;
 		case PGR_ACTION_PrimaryIsAt:
 			pg_atomic_write_u64(&pgr_worker->primary_lsn, (uint64) action->PrimaryIsAt.position);

@@ -1,10 +1,10 @@
 /*
  * receiver/dead_stream.c
- *		Tells a stream from a lost site from one whose primary is idle.
+ *		Tells a stream whose packets are dropped from one whose primary is idle.
  *
- * A stream holds promote_cluster() up, and PostgreSQL keeps a dead one until wal_receiver_timeout.  An idle primary is
- * silent too, but it answers a status message that asks for a reply.  The connection stays open in any case, so a link
- * that comes back costs nothing.
+ * A stream keeps its standby in the read pools and holds promote_cluster() up, and PostgreSQL keeps a dead one until
+ * wal_receiver_timeout.  An idle primary is silent too, but it answers a status message that asks for a reply.  The
+ * connection stays open in any case, so a link that comes back costs nothing.
  */
 #include "postgres.h"
 
@@ -26,7 +26,7 @@ is_ping_due(void)
 {
 	static int64 last_ms = 0;
 
-	if (pgr_other_is_reached() || pgr_now_ms() - last_ms < PING_EVERY_MS)
+	if (pgr_now_ms() - last_ms < PING_EVERY_MS)
 		return false;
 	last_ms = pgr_now_ms();
 	return true;
@@ -53,13 +53,19 @@ pgr_dead_stream_heard(void)
 		pg_atomic_write_u64(&pgr_gate->pinged_ms, 0);
 }
 
+bool
+pgr_dead_stream_is_silent(void)
+{
+	int64 pinged = (int64) pg_atomic_read_u64(&pgr_gate->pinged_ms);
+
+	return pinged != 0 && pgr_now_ms() - pinged > pgr_conninfo_limit_ms() && pgr_gate_is_streaming();
+}
+
 /* A dead stream alone may mean a failover there, so all servers of that site must be silent, too. */
 bool
 pgr_dead_stream_look(void)
 {
-	int64 pinged = (int64) pg_atomic_read_u64(&pgr_gate->pinged_ms);
-
-	if (pinged == 0 && pgr_is_other_cluster(pgr_gate->upstream.node) && is_ping_due())
+	if (pg_atomic_read_u64(&pgr_gate->pinged_ms) == 0 && is_ping_due())
 		WalRcvForceReply();
-	return pinged != 0 && pgr_now_ms() - pinged > pgr_conninfo_limit_ms() && pgr_other_is_silent();
+	return pgr_is_other_cluster(pgr_gate->upstream.node) && pgr_dead_stream_is_silent() && pgr_other_is_silent();
 }

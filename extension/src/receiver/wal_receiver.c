@@ -527,8 +527,7 @@ gate_send(WalReceiverConn *conn, const char *buffer, int nbytes)
 		return;
 	}
 	leave_if_past_fork();
-	if (pgr_is_other_cluster(my_upstream.node))
-		buffer = pgr_dead_stream_ping(buffer, nbytes);
+	buffer = pgr_dead_stream_ping(buffer, nbytes);
 	pg_atomic_exchange_u32(&pgr_gate->sender_pid, MyProcPid);
 	pg_memory_barrier();
 	if (was_closed())

@@ -1,15 +1,20 @@
 package pgreplica.clustertests.clients;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P18;
 import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.net.URI;
+import java.time.Duration;
 import java.util.HashSet;
 import java.util.Map;
+import java.util.stream.Stream;
 
 import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -18,14 +23,45 @@ import pgreplica.clustertests.support.SentStatement;
 import pgreplica.clustertests.support.SentStatement.Outcome;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
+import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Ports;
+import pgreplica.harness.run.ProcessTable;
 
-/** With two data nodes and a witness, the node that is promoted is the only one left for readers. */
+/** Which nodes the health checks offer to readers. */
 @Tag("cluster")
-@Tag("turn")
-class ReadPoolTest {
-    /** Only after a clean shutdown does the new primary wait for a standby. */
+public class ReadPoolTest {
+    /** The nodes still hear each other, and nothing is written: the standby beside it has an idle stream, too. */
+    @Test
+    @Guards(P18)
+    void aStandbyLeavesWhenItsStreamIsSilentlyCut() {
+        assumeTrue(Account.isRoot(), "network namespaces need root");
+        try (var cluster = Cluster.of(3).namespaces().set("pg_replica.http_listen", "*:8008")
+                .set("wal_receiver_timeout", "1h").start()) {
+            var standbys = cluster.others(cluster.awaitWhole().awaitPrimary());
+            var cutOff = standbys.getFirst().spec().host() + ":8008";
+            var idle = standbys.getLast().spec().host() + ":8008";
+            Await.condition("both are in the pool", LIMIT, () -> says(cutOff, "/replica") && says(idle, "/replica"),
+                    cluster::describe);
+
+            cluster.cutData(standbys.getFirst());
+            Await.condition("it leaves the pool", LIMIT, () -> Stream
+                    .of("/replica", "/read-only", "/sync", "/async", "/readiness").noneMatch(it -> says(cutOff, it)),
+                    cluster::describe);
+            ProcessTable.signal("TERM", standbys.getFirst().processesTitled("walreceiver"));
+            Await.staysTrue("the end of the stream does not bring it back, and the other one stays",
+                    Duration.ofSeconds(3), () -> !says(cutOff, "/replica") && says(idle, "/replica"),
+                    cluster::describe);
+            cluster.heal();
+            Await.condition("it returns", LIMIT, () -> says(cutOff, "/replica"), cluster::describe);
+        }
+    }
+
+    /**
+     * With two data nodes and a witness, the node that is promoted is the only one left for readers. Only after a clean
+     * shutdown does it wait for a standby.
+     */
     @ParameterizedTest
+    @Tag("turn")
     @ValueSource(booleans = {false, true})
     @Guards(P11)
     void theLastDataNodeServesReadersThroughItsPromotion(boolean crash) throws Exception {
@@ -56,7 +92,7 @@ class ReadPoolTest {
         }
     }
 
-    private static boolean says(String address, String path) {
+    public static boolean says(String address, String path) {
         try (var _ = URI.create("http://" + address + path).toURL().openStream()) {
             return true;
         } catch (IOException no) {

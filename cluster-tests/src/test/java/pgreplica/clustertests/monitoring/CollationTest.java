@@ -6,16 +6,21 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P15;
 import static pgreplica.harness.Await.LIMIT;
 
+import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
+import java.util.function.Consumer;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+import pgreplica.clustertests.clients.ReadPoolTest;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.PgInstall;
+import pgreplica.harness.run.Ports;
 
 /** One server of three runs with a later libc: two real ones, of two Debians. */
 @Tag("cluster")
@@ -65,6 +70,51 @@ class CollationTest {
                     .contains("REINDEX the indexes on text");
             Await.condition("the others are those that sort otherwise", LIMIT,
                     () -> reason(n3, former.name()).contains("it sorts text by " + ours), cluster::describe);
+        }
+    }
+
+    /** The steps of "Upgrades of the operating system" in upgrades.md. */
+    @Test
+    @Guards(P15)
+    void aStandbyWithOtherCollationsIsNotReadAndAnUpgradeLeavesOneThatIs() {
+        try (var cluster = Cluster.of(3).create()) {
+            var later = PgInstall.systemWithLaterLibc(cluster.blueprint().version());
+            assumeTrue(later.isPresent(), "there is no server of this version with another libc");
+            var addresses = new HashMap<Node, String>();
+            var ports = Ports.reserve(3, cluster.blueprint().home()).iterator();
+            for (var node : cluster.nodes()) {
+                addresses.put(node, "127.0.0.1:" + ports.next());
+                node.reconfigure(Map.of("pg_replica.http_listen", addresses.get(node)));
+            }
+            cluster.startAll();
+            cluster.prepareLedger();
+            var former = cluster.awaitWhole().awaitPrimary();
+            var first = cluster.others(former).getFirst();
+            var second = cluster.others(former).getLast();
+            Consumer<List<Node>> awaitPool = wanted -> Await.condition("the read pool is " + wanted, LIMIT,
+                    () -> cluster.nodes().stream().allMatch(
+                            node -> ReadPoolTest.says(addresses.get(node), "/replica") == wanted.contains(node)),
+                    cluster::describe);
+            Consumer<Node> upgrade = node -> {
+                node.stop();
+                node.inSystem(later.get()).start().awaitStreaming(LIMIT);
+            };
+
+            upgrade.accept(first);
+            Await.condition("it could be read", LIMIT, () -> ReadPoolTest.says(addresses.get(first), "/readiness")
+                    && check(first).startsWith("f|"), cluster::describe);
+            awaitPool.accept(List.of(second));
+
+            former.sql("call pg_replica.set('pg_replica.allow_collation_mismatch', 'on')");
+            awaitPool.accept(List.of(first, second));
+            former.sql("select pg_replica.switchover('" + first.name() + "')");
+            cluster.awaitWhole();
+            awaitPool.accept(List.of(former, second));
+            upgrade.accept(second);
+            awaitPool.accept(List.of(former, second));
+            upgrade.accept(former);
+            first.sql("call pg_replica.set('pg_replica.allow_collation_mismatch', null)");
+            awaitPool.accept(List.of(former, second));
         }
     }
 

@@ -35,5 +35,7 @@ public enum Guarantee {
     /** An orderly stop loses no acknowledged commit in any mode. */
     P16,
     /** The outcome of a commit is told rightly, or not at all. */
-    P17
+    P17,
+    /** A replaced primary gives no answer to a session that knew it as the primary. */
+    P18
 }
