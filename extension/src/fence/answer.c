@@ -25,6 +25,7 @@
 #include "fence/commit_token.h"
 #include "fence/drain.h"
 #include "fence/fence.h"
+#include "fence/stale_answers.h"
 #include "settings/settings.h"
 
 /* A transaction was committed, and its client was not told yet. */
@@ -112,6 +113,7 @@ static PGR_HOT int
 watched_putmessage(char type, const char *message, size_t length)
 {
 	look_again();
+	pgr_stale_check_message(type, message, length);
 	if (type == 'Z' && length == 1)
 	{
 		if (pgr_report_commit_token || pgr_token_is_reported)
@@ -140,5 +142,6 @@ pgr_fence_watch_answer(void)
 	if (whereToSendOutput != DestRemote || MyProcPort == NULL)
 		return;
 	answer_waits = true;
+	pgr_stale_note_commit();
 	pgr_fence_watch_connection();
 }

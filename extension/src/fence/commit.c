@@ -82,7 +82,7 @@ refuse_to_wait(void)
 			(errcode(ERRCODE_INSUFFICIENT_RESOURCES),
 			 errmsg("cannot commit: half of all sessions wait for a standby to confirm a commit already"),
 			 errdetail("\"synchronous_standby_names\" is %s, and too few of these confirm anything.", pgr_sync_names()),
-			 errhint("pg_replica.members() says why the standbys do not stream.")));
+			 errhint("pg_replica.check() says what these commits wait for.")));
 }
 
 /* Without a quorum, or where the operator allows less, Postgres's own rules hold. */
@@ -250,11 +250,20 @@ pgr_commit_is_confirmed(bool prepare)
  * pgr_commit_worker_begins
  *		A subscription's worker has a synchronous_commit of its own, off unless
  *		told otherwise, and runs COMMIT PREPARED without a look of ours before.
- *		So it keeps the stronger one, until it ends.
+ *		So it keeps the stronger one between its transactions.  That hides the
+ *		subscription's value, which is put back here whenever a setting changes.
  */
 void
-pgr_commit_worker_begins(void)
+pgr_commit_worker_begins(const char *own_setting)
 {
+	static char own_before[NAMEDATALEN] = "";
+	static bool was_free = false;
+	bool is_free = !quorum_decides() || pgr_allow_weaker_commit;
+
+	if (is_free != was_free || strcmp(own_setting, own_before) != 0)
+		SetConfigOption("synchronous_commit", own_setting, PGC_USERSET, PGC_S_SESSION);
+	was_free = is_free;
+	strlcpy(own_before, own_setting, sizeof(own_before));
 	strengthen(GUC_ACTION_SET);
 }
 

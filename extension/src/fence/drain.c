@@ -193,6 +193,14 @@ pgr_drain_require(void)
 }
 
 void
+pgr_drain_require_answer(void)
+{
+	if (pg_atomic_read_u32(&drain->holds) != 0)
+		wait_for_outcome();
+	pgr_fence_require_answer();
+}
+
+void
 pgr_drain_prepared(void)
 {
 	pg_atomic_write_u64(&drain->prepared_ms, pgr_now_ms());

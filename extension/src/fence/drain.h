@@ -11,6 +11,9 @@ extern void pgr_drain_init(void);
 /* Before a write: pgr_fence_require(), but during a drain a new transaction waits for the outcome first. */
 extern void pgr_drain_require(void);
 
+/* The same before an answer, when the fence is closed. */
+extern void pgr_drain_require_answer(void);
+
 /* Two-phase commit: after PREPARE TRANSACTION, and before COMMIT PREPARED or ROLLBACK PREPARED. */
 extern void pgr_drain_prepared(void);
 extern void pgr_drain_require_second_phase(void);

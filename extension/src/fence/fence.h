@@ -104,13 +104,18 @@ extern int pgr_fence_refusal;
 /* ERROR unless this server may write now.  A session that has known it as the primary ends after that transaction. */
 extern void pgr_fence_require(void);
 extern void pgr_fence_require_second_phase(void);
+extern void pgr_fence_require_answer(void);
 
 /* The client is told, or has been, whether this server is the primary. */
 extern void pgr_fence_note_role(void);
 
+/* The client of this session may take the server for the primary. */
+extern bool pgr_fence_known_as_primary;
+
 /* fence/functions.c: the built-in functions that write without a transaction id. */
 extern void pgr_fence_functions_init(void);
 extern bool pgr_fence_function_writes(Oid function);
+extern bool pgr_fence_function_asks_for_data(Oid function);
 
 /* This transaction has used one of them. */
 extern bool pgr_fence_function_has_written;
@@ -130,7 +135,7 @@ extern bool pgr_commit_is_confirmed(bool prepare);
 extern void pgr_commit_forget(void);
 
 /* The same for a subscription's worker, which commits and answers in its own way. */
-extern void pgr_commit_worker_begins(void);
+extern void pgr_commit_worker_begins(const char *own_setting);
 extern bool pgr_commit_reached_standbys(XLogRecPtr end);
 
 /* fence/subscription.c */
@@ -154,6 +159,7 @@ extern void pgr_reads_require_copy(CopyStmt *statement);
 
 /* fence/login.c */
 extern void pgr_login_is_of_a_node(void);
+extern bool pgr_login_is_of_a_client(void);
 extern void pgr_login_begins(void);
 extern void pgr_login_is_over(void);
 

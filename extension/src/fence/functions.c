@@ -5,6 +5,8 @@
  * The check before a commit stops what has a transaction id.  nextval() mostly has none, and on a former primary it
  * would give the very numbers that the next primary gives.  So these functions count as a write of their transaction.
  * FencedFunctionsTest compares the list with what a standby refuses.
+ *
+ * A second list is for fence/stale_answers.c: the functions that answer about data, although the plan names no table.
  */
 #include "postgres.h"
 
@@ -48,7 +50,10 @@ static const char *const names[] = {"be_lo_creat",
 /* These begin like one of them, and only read. */
 static const char *const exceptions[] = {"pg_current_xact_id_if_assigned", "pg_replication_origin_progress"};
 
+static const char *const about_data[] = {"be_lo", "pg_advisory_", "pg_lock_status", "pg_try_advisory_"};
+
 /* One bit for each OID. */
+static uint8 asking[FirstGenbkiObjectId / 8 + 1] PGR_HOT_DATA;
 static uint8 writing[FirstGenbkiObjectId / 8 + 1] PGR_HOT_DATA;
 
 static bool
@@ -64,9 +69,21 @@ void
 pgr_fence_functions_init(void)
 {
 	for (const FmgrBuiltin *it = fmgr_builtins; it < fmgr_builtins + fmgr_nbuiltins; it++)
-		if (it->foid < FirstGenbkiObjectId && begins_with_one_of(it->funcName, names, lengthof(names)) &&
+	{
+		if (it->foid >= FirstGenbkiObjectId)
+			continue;
+		if (begins_with_one_of(it->funcName, names, lengthof(names)) &&
 			!begins_with_one_of(it->funcName, exceptions, lengthof(exceptions)))
 			writing[it->foid / 8] |= 1 << (it->foid % 8);
+		if (begins_with_one_of(it->funcName, about_data, lengthof(about_data)))
+			asking[it->foid / 8] |= 1 << (it->foid % 8);
+	}
+}
+
+PGR_HOT bool
+pgr_fence_function_asks_for_data(Oid function)
+{
+	return function < FirstGenbkiObjectId && (asking[function / 8] & (1 << (function % 8))) != 0;
 }
 
 PGR_HOT bool

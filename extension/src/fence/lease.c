@@ -23,9 +23,7 @@
 PgrFenceShared *pgr_fence PGR_HOT_DATA = NULL;
 int pgr_fence_refusal PGR_HOT_DATA = 0;
 bool pgr_fence_function_has_written PGR_HOT_DATA = false;
-
-/* The client of this session may take the server for the primary. */
-static bool known_as_primary = false;
+bool pgr_fence_known_as_primary PGR_HOT_DATA = false;
 
 void
 pgr_lease_init(void)
@@ -235,8 +233,8 @@ pgr_fence_reopens(void)
 void
 pgr_fence_note_role(void)
 {
-	if (MyBackendType == B_BACKEND && !pgr_fence_stays_closed())
-		known_as_primary = true;
+	if (pgr_login_is_of_a_client() && !pgr_fence_stays_closed())
+		pgr_fence_known_as_primary = true;
 }
 
 /*
@@ -244,7 +242,7 @@ pgr_fence_note_role(void)
  * have been made for the primary is ended afterwards.  One that was made with a fenced server was told so, and stays.
  */
 static void
-refuse_unless_renewed(int sqlstate_at_the_end)
+refuse_unless_renewed(const char *verb, int sqlstate_at_the_end)
 {
 	char why[PGR_REASON_SIZE] = "this server has given up its role as the primary in a switchover";
 
@@ -261,10 +259,10 @@ refuse_unless_renewed(int sqlstate_at_the_end)
 
 	if (pg_atomic_read_u32(&pgr_fence->handed_over) == 0)
 		pgr_fence_reason(why, sizeof(why));
-	if (known_as_primary)
+	if (pgr_fence_known_as_primary)
 		pgr_fence_refusal = sqlstate_at_the_end;
-	ereport(ERROR, (errcode(known_as_primary ? sqlstate_at_the_end : ERRCODE_READ_ONLY_SQL_TRANSACTION),
-					errmsg("cannot write: %s", why),
+	ereport(ERROR, (errcode(pgr_fence_known_as_primary ? sqlstate_at_the_end : ERRCODE_READ_ONLY_SQL_TRANSACTION),
+					errmsg("cannot %s: %s", verb, why),
 					errhint("pg_replica.members() says which node accepts writes, or why none does.")));
 }
 
@@ -272,7 +270,14 @@ PGR_HOT void
 pgr_fence_require(void)
 {
 	if (!pgr_fence_is_open())
-		refuse_unless_renewed(ERRCODE_READ_ONLY_SQL_TRANSACTION);
+		refuse_unless_renewed("write", ERRCODE_READ_ONLY_SQL_TRANSACTION);
+}
+
+/* Drivers and pools take this SQLSTATE for a change of the primary, whatever the statement was. */
+void
+pgr_fence_require_answer(void)
+{
+	refuse_unless_renewed("answer", ERRCODE_READ_ONLY_SQL_TRANSACTION);
 }
 
 /*
@@ -283,5 +288,5 @@ void
 pgr_fence_require_second_phase(void)
 {
 	if (!pgr_fence_is_open())
-		refuse_unless_renewed(ERRCODE_CONNECTION_FAILURE);
+		refuse_unless_renewed("write", ERRCODE_CONNECTION_FAILURE);
 }

@@ -29,6 +29,12 @@ pgr_login_is_of_a_node(void)
 	of_a_node = true;
 }
 
+bool
+pgr_login_is_of_a_client(void)
+{
+	return MyBackendType == B_BACKEND && !of_a_node;
+}
+
 /*
  * pgr_login_begins
  *		Postgres reports its settings to a new client, which it does just before
@@ -43,7 +49,7 @@ pgr_login_begins(void)
 		return;
 	begun = true;
 	/* Operators and probes on the Unix socket want this very server, in whichever role. */
-	if (MyBackendType == B_BACKEND && !of_a_node && MyProcPort->raddr.addr.ss_family != AF_UNIX)
+	if (pgr_login_is_of_a_client() && MyProcPort->raddr.addr.ss_family != AF_UNIX)
 		pgr_opening_await_at_login(pgr_fence);
 	if (!PGR_HAS_LOGIN_TRIGGERS)
 		return;

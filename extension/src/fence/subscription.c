@@ -98,7 +98,7 @@ watched_receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 	{
 		while (!pgr_fence_is_open())
 			pause_a_moment();
-		pgr_commit_worker_begins();
+		pgr_commit_worker_begins(MySubscription->synccommit);
 	}
 	return receive(conn, buffer, wait_fd);
 }

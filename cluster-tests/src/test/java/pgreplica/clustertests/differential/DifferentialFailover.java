@@ -7,6 +7,7 @@ import org.junit.jupiter.api.Test;
 
 import pgreplica.clustertests.support.IncompleteRecord;
 import pgreplica.harness.Await;
+import pgreplica.harness.Node;
 
 /** The part "failover" of ./dev differential: the primary crashes at the end of a segment, within a record. */
 @Tag("cluster")
@@ -21,6 +22,13 @@ class DifferentialFailover {
             boolean follows = Await.comesTrue(Duration.ofSeconds(15), () -> standbys.stream()
                     .allMatch(node -> node.sql("select to_regclass('later') is not null").single().equals("t")));
             side.note("a standby with an incomplete record at the end of a segment", follows ? "follows" : "waits");
+
+            var primary = side.primary();
+            try (var session = Side.session(primary)) {
+                standbys.stream().filter(node -> node != primary).forEach(Node::kill);
+                side.awaitOfNodes("the primary is fenced", () -> !primary.isWritable());
+                side.note("a read on a primary that has lost all standbys", Side.outcome(session, "table later"));
+            }
         }).isAsThePageSays();
     }
 }

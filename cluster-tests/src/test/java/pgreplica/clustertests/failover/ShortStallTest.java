@@ -2,6 +2,7 @@ package pgreplica.clustertests.failover;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P14;
+import static pgreplica.clustertests.support.Guarantee.P18;
 import static pgreplica.clustertests.support.Guarantee.P2;
 import static pgreplica.harness.Await.LIMIT;
 
@@ -22,21 +23,23 @@ import pgreplica.harness.wire.Session;
 @Tag("cluster")
 class ShortStallTest {
     /**
-     * When the lease runs out, one client is before its commit, one in it, one behind it, and one connects. With this
-     * election timeout the short lease lasts 4.5 s, and the test has 10.5 s more for a few statements.
+     * When the lease runs out, one client is before its commit, one in it, one behind it, one reads, and one connects.
+     * With this election timeout the short lease lasts 4.5 s, and the test has 10.5 s more for a few statements.
      */
     @Test
-    @Guards({P2, P14})
+    @Guards({P2, P14, P18})
     void clientsWaitForALeaseThatIsLate() throws Exception {
         try (var cluster = Cluster.of(3).syncMode("quorum").set("pg_replica.election_timeout", "15s").start();
                 var clients = Executors.newCachedThreadPool()) {
             var primary = cluster.awaitPrimary();
             var writer = cluster.startWriter(Writer.Options.pinnedTo(primary)).awaitRows(1);
             try (var watcher = open(primary);
+                    var holder = open(primary);
+                    var reader = open(primary);
                     var before = open(primary);
                     var within = open(primary);
                     var behind = open(primary)) {
-                watcher.query("create table stalled (i int); select pg_advisory_lock(1)", LIMIT);
+                holder.query("create table stalled (i int); select pg_advisory_lock(1)", LIMIT);
                 var answer = clients.submit(() -> behind
                         .query("begin; insert into stalled values (1); commit; select pg_advisory_lock(1)", LIMIT));
                 awaitWait(watcher, behind, "= 'advisory'");
@@ -55,16 +58,19 @@ class ShortStallTest {
                 var newcomer = clients.submit(() -> open(primary));
                 var statement = clients.submit(() -> before.query("insert into stalled values (3)", LIMIT));
                 ProcessTable.signal("CONT", receivers);
-                watcher.query("select pg_advisory_unlock(1)", LIMIT);
+                var read = clients.submit(() -> reader.query("select min(i) from stalled", LIMIT));
+                holder.query("discard all", LIMIT);
                 awaitWait(watcher, within, "is distinct from 'SyncRep'");
                 awaitWait(watcher, behind, "is distinct from 'advisory'");
                 awaitWait(watcher, before, "in ('Extension', 'PgReplicaLeaseRenewal')");
+                awaitWait(watcher, reader, "in ('Extension', 'PgReplicaLeaseRenewal')");
                 assertThat(commit.isDone() || answer.isDone()).as("a client is answered without a lease").isFalse();
 
                 primary.thaw();
                 answer.get();
                 commit.get();
                 statement.get();
+                assertThat(read.get().single()).isEqualTo("1");
                 try (var session = newcomer.get()) {
                     assertThat(session.acceptsWrites()).isTrue();
                     assertThat(session.query("select sum(i) from stalled", LIMIT).single()).isEqualTo("6");

@@ -38,6 +38,8 @@ class FencedFunctionsTest {
             create index ranges on sample using brin (i);
             create index lists on sample using gin (list);
             create function of_an_extension(regclass) returns bigint language internal as 'nextval_oid';
+            create function await_fence() returns void language plpgsql as
+                'begin while not (select fenced from pg_replica.status()) loop perform pg_sleep(0.05); end loop; end';
             select nextval('numbers'), lo_from_bytea(4711, 'x'), pg_replication_origin_create('sample')""";
 
     /** Each function gets four sets of arguments, so that one of them is likely to be good. */
@@ -113,19 +115,17 @@ class FencedFunctionsTest {
                 var block = new Libpq(primary.superuser("postgres"));
                 var committing = new Libpq(primary.superuser("postgres"));
                 var manager = new Libpq(primary.superuser("postgres"));
-                var slow = open(primary);
-                var holder = open(primary)) {
-            holder.query("select pg_advisory_lock(1)", LIMIT);
+                var slow = open(primary)) {
             var insert = "insert into sample values (2)";
             assertThat(committing.run("begin; " + insert)).containsExactly(SUCCESS);
             var number = CompletableFuture
-                    .supplyAsync(() -> refusal(slow, "begin; select pg_advisory_lock(1), nextval('numbers')"));
+                    .supplyAsync(() -> refusal(slow, "begin; select await_fence(), nextval('numbers')"));
             Await.condition("a statement waits", LIMIT,
-                    () -> !primary.sql("select from pg_locks where not granted").values().isEmpty(), primary::describe);
+                    () -> !primary.sql("select from pg_stat_activity where wait_event = 'PgSleep'").values().isEmpty(),
+                    primary::describe);
             long mark = primary.logMark();
             cluster.otherVoters(primary).forEach(Node::kill);
             primary.awaitLog("writes are refused here", mark, LIMIT);
-            holder.query("select pg_advisory_unlock(1)", LIMIT);
             for (var refusal : List.of(number.join(), refusal(pooled, "notify news")))
                 assertThat(refusal).returns(READ_ONLY, SqlFailure::sqlState).returns(false, SqlFailure::isFatal);
             assertThat(single.run(insert, "")).containsExactly(READ_ONLY, Libpq.LOST);

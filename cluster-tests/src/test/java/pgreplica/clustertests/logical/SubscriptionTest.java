@@ -97,6 +97,44 @@ class SubscriptionTest {
         }
     }
 
+    /** The worker has PostgreSQL's default for a subscription, synchronous_commit = off, and is never restarted. */
+    @Test
+    @Guards(P3)
+    void aRunningWorkerFollowsTheSettings() {
+        try (var cluster = Cluster.of(3).syncMode("quorum").start();
+                var outside = Cluster.of(1).plain().set("wal_level", "logical").start()) {
+            var primary = cluster.awaitPrimary();
+            var publisher = outside.nodes().getFirst();
+            subscribe(primary, publisher, outside.uri(), "enabled = true");
+            publisher.sql(DATABASE, "insert into t values (1)");
+            awaitRows(primary, 1);
+            var worker = primary.sql("select pid" + WORKER).single();
+            // Otherwise a primary whose standbys confirm nothing is replaced.
+            primary.sql("select pg_replica.pause()");
+
+            primary.sql("call pg_replica.set('pg_replica.allow_weaker_commit', 'on')");
+            cluster.others(primary).forEach(Quorums::stopReceiving);
+            publisher.sql(DATABASE, "insert into t values (2)");
+            awaitRows(primary, 2);
+            cluster.others(primary).forEach(Quorums::thaw);
+
+            primary.sql("call pg_replica.set('pg_replica.allow_weaker_commit', 'off')");
+            publisher.sql(DATABASE, "insert into t values (3)");
+            awaitRows(primary, 3);
+            cluster.others(primary).forEach(Quorums::stopReceiving);
+            var position = publisher
+                    .sql(DATABASE, "begin; insert into t values (4); commit; select pg_current_wal_lsn()")
+                    .single();
+            awaitWorker(primary, "waits for a standby",
+                    "wait_event in ('SyncRep', 'PgReplicaSubscription', 'Extension')");
+            assertThat(rows(primary)).isEqualTo("3");
+            assertThat(isReported(publisher, position)).as("reported").isFalse();
+            cluster.others(primary).forEach(Quorums::thaw);
+            awaitRows(primary, 4);
+            assertThat(primary.sql("select pid" + WORKER).single()).isEqualTo(worker);
+        }
+    }
+
     /** Each attempt fills the logs of both, and the publisher reads its WAL anew for it. */
     @Test
     @Guards(P10)
