@@ -38,8 +38,8 @@ class ManualTest {
     private static final Pattern SOURCE = Pattern
             .compile("`([\\w/]+\\.[ch]|[A-Z]\\w+Test|[abp]\\d\\d_\\w+)(?:#\\w+)?`");
     /** Written by the extension for itself. */
-    private static final Set<String> NOT_FOR_USERS = Set.of("pg_replica.sync_generation", "pg_replica.settings_kept",
-            "pg_replica.facts", "pg_replica.files");
+    private static final Set<String> NOT_FOR_USERS = Set.of("pg_replica.sync_generation", "pg_replica.facts",
+            "pg_replica.files");
 
     @Test
     void everyLinkLeadsSomewhere() throws IOException {

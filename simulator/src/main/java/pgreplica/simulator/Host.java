@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
 import pgreplica.base.NodeId;
+import pgreplica.base.Releases;
 import pgreplica.codec.HostAction;
 import pgreplica.codec.HostActionCodec;
 import pgreplica.codec.HostEvent;
@@ -87,8 +88,6 @@ final class Host {
     boolean witness;
     String zone = "";
     String givenUpSlot = "";
-    /** The release of pg_replica that the next worker reports. An unknown one counts as the newest. */
-    String release = "15.1";
     String collation = "libc 2.36";
     boolean mismatchAllowed;
     /** Chance that the machine was given other libraries while it was off. */
@@ -277,7 +276,7 @@ final class Host {
         learn(sync);
         // Wall clocks may show anything: they are for people's eyes only.
         var settings = new Settings(id, known, knownTimeoutMillis, knownPriority, limits.graceMillis(),
-                limits.lagBytes(), limits.waitMillis(), sync, witness, release,
+                limits.lagBytes(), limits.waitMillis(), sync, witness, Releases.OLDEST_PEER,
                 collation(), beforeStart, 1_700_000_000_000L + wallClock.between(-10_000_000, 10_000_000));
         give(new HostEvent.Start(settings, dice.any(), disk.read()));
         postgres.observer.recall();
