@@ -207,7 +207,7 @@ public final class Cluster implements AutoCloseable {
 
     /** In a synchronous mode, a standby that streams can take over only once it is in the sync set. */
     private boolean countsAllStandbys(NodeStatus primary) {
-        if (nodes.size() == 1) return true;
+        if (nodes.size() == 1 || blueprint.options().plain()) return true;
         var server = node(primary.name());
         try {
             var state = primary.extension().isEmpty() ? server.sql(SYNC_STATE_WITHOUT_EXTENSION).single()
