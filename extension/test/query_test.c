@@ -9,6 +9,8 @@
 #include "postgres.h"
 
 #include <arpa/inet.h>
+#include <dlfcn.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <signal.h>
 #include <sys/socket.h>
@@ -18,6 +20,7 @@
 #include "base/clock.h"
 #include "check.h"
 #include "remote/conninfo.h"
+#include "remote/other_servers.h"
 #include "remote/password.h"
 #include "remote/query.h"
 #include "settings/settings.h"
@@ -27,11 +30,16 @@
 #define SHORT_LIMIT_MS 500
 
 char *pgr_replication_user = "replicator";
+char *pgr_conninfo_options = "gssencmode=disable";
+char *pgr_passfile = "";
+char *pgr_other_cluster;
+int pgr_election_timeout = 1000;
 
 static int limit_ms = LIMIT_MS;
 
+/* run.sh puts this and the next function in the place of those of conninfo.c. */
 int
-pgr_conninfo_limit_ms(void)
+__wrap_pgr_conninfo_limit_ms(void)
 {
 	return limit_ms;
 }
@@ -39,7 +47,7 @@ pgr_conninfo_limit_ms(void)
 static int silences = 0;
 
 void
-pgr_conninfo_limit_was_short(void)
+__wrap_pgr_conninfo_limit_was_short(void)
 {
 	silences++;
 }
@@ -343,6 +351,57 @@ only_what_was_tried_is_known(void)
 	}
 }
 
+/* The name "site" has two addresses, for libpq too. */
+int
+getaddrinfo(const char *name, const char *service, const struct addrinfo *wanted, struct addrinfo **found)
+{
+	__typeof__(getaddrinfo) *real = dlsym(RTLD_NEXT, "getaddrinfo");
+
+	if (name == NULL || strcmp(name, "site") != 0)
+		return real(name, service, wanted, found);
+	return real("127.0.0.2", service, wanted, found) || real("127.0.0.1", service, wanted, &(*found)->ai_next);
+}
+
+/* The kernel takes the connections to 127.0.0.2, and nobody reads from them. */
+static void
+a_server_that_hangs_hides_no_other(void)
+{
+	static const char *const lists[] = {"host=127.0.0.2,127.0.0.1", "hostaddr=127.0.0.2,127.0.0.1",
+										"host=a,b hostaddr=127.0.0.2,127.0.0.1", "service=first", "host=site"};
+	static const char service[] = "[first]\nhost=a,b\nhostaddr=127.0.0.2,127.0.0.1\n";
+	char path[] = "/tmp/query_test.XXXXXX";
+	int file = mkstemp(path);
+
+	if (write(file, service, strlen(service)) < 0 || close(file) != 0 || setenv("PGSERVICEFILE", path, 1) != 0)
+		abort();
+	limit_ms = SHORT_LIMIT_MS;
+	for (size_t i = 0; i < lengthof(lists); i++)
+	{
+		char conninfo[256];
+		pid_t pid = start(&(Server){0}, conninfo, sizeof(conninfo));
+		int port = atoi(strstr(conninfo, "port=") + strlen("port="));
+		struct sockaddr_in address = {AF_INET, htons(port), {inet_addr("127.0.0.2")}};
+		int hanging = socket(AF_INET, SOCK_STREAM, 0);
+		PgrOtherServer server;
+		PgrQuery query = {0};
+		bool found = false;
+
+		if (bind(hanging, (struct sockaddr *) &address, sizeof(address)) != 0 || listen(hanging, 8) != 0)
+			abort();
+		snprintf(conninfo, sizeof(conninfo), "%s port=%d", lists[i], port);
+		pgr_other_cluster = conninfo;
+		for (int place = 0; !found && pgr_other_server(place, &server); place++)
+			found = pgr_other_connect(&query, &server, "postgres", "test", false);
+		CHECK_OR_SAY(found && strcmp(pgr_query_server(&query).address, "127.0.0.1") == 0, " with %s: %s", lists[i],
+					 query.problem);
+		pgr_query_close(&query);
+		close(hanging);
+		end(pid);
+	}
+	limit_ms = LIMIT_MS;
+	(void) unlink(path);
+}
+
 static int rows = 0;
 
 static void
@@ -374,6 +433,7 @@ main(int argc, char **argv)
 	a_server_that_is_gone_or_silent_is_lost();
 	a_server_that_fails_before_the_login_is_not_lost();
 	only_what_was_tried_is_known();
+	a_server_that_hangs_hides_no_other();
 	takes_rows_and_nothing_else();
 	return verdict("query_test");
 }

@@ -78,7 +78,8 @@ build tool_test tool_test.c ../fuzz/host.c ../src/base/{program,files}.c \
     '-DSTALL_LIMIT_MS=({ extern int stall_limit_ms; stall_limit_ms; })'
 # If this test waited in vain, it would never end.
 timeout 60 "$work/tool_test" "$work"
-build query_test query_test.c ../src/remote/query.c ../src/remote/outcome.c -lpq
+build query_test query_test.c "$(through pgr_conninfo_limit_ms pgr_conninfo_limit_was_short)" \
+    ../src/remote/{other_servers,conninfo}.c ../src/remote/query.c ../src/remote/outcome.c -lpq
 "$work/query_test"
 build outcome_test outcome_test.c ../src/remote/outcome.c
 "$work/outcome_test"

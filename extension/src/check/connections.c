@@ -263,7 +263,6 @@ static void
 report_followers(PgrReport *to, int primary)
 {
 	OtherNodes nodes = {0};
-	PgrOtherServer server;
 	PgrQuery query;
 	ListCell *cell;
 	int listed = 0;
@@ -274,8 +273,8 @@ report_followers(PgrReport *to, int primary)
 	pgr_query_close(&query);
 	if (nodes.streaming != NIL && pgr_other_cluster[0] != '\0')
 		listed = report_other_servers(to, &nodes);
-	/* A single address that is silent may move with the primary.  Servers that libpq goes through are not all asked. */
-	if (listed == 1 && (nodes.reached == NIL || (pgr_other_server(0, &server) && server.host[0] == '\0')))
+	/* A single address that is silent may move with the primary. */
+	if (listed == 1 && nodes.reached == NIL)
 		return;
 	foreach (cell, unlisted(&nodes))
 		pgr_check_report(

@@ -147,15 +147,14 @@ static bool
 source_conninfo(char *out, const char *name, const char *dbname, const char *application_name)
 {
 	PgrQuery search = {0};
-	PgrOtherServer primary;
+	PgrServer primary;
 
 	if (!pgr_is_other_cluster(name) || pgr_other_is_reached() ||
 		!pgr_other_connect_to_primary(&search, false, true, NULL))
 		return pgr_other_cluster_conninfo(out, PGR_CONNINFO_SIZE, name, dbname, application_name);
-	pgr_query_server(&search, primary.host, sizeof(primary.host), primary.port, sizeof(primary.port));
+	primary = pgr_query_server(&search);
 	pgr_query_close(&search);
-	return pgr_conninfo_elsewhere(out, PGR_CONNINFO_SIZE, pgr_other_cluster, primary.host, primary.port, dbname,
-								  application_name);
+	return pgr_conninfo_elsewhere(out, PGR_CONNINFO_SIZE, pgr_other_cluster, &primary, dbname, application_name);
 }
 
 bool

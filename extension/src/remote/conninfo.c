@@ -162,14 +162,16 @@ append_manners(char *out, size_t size, const char *dbname, const char *options)
 /* User and password file may be others there.  The options leave default_transaction_read_only alone, so that the
  * server can tell it. */
 bool
-pgr_conninfo_elsewhere(char *out, size_t size, const char *where, const char *host, const char *port,
-					   const char *dbname, const char *application_name)
+pgr_conninfo_elsewhere(char *out, size_t size, const char *where, const PgrServer *only, const char *dbname,
+					   const char *application_name)
 {
 	return strlcpy(out, pgr_conninfo_options, size) < size && append_setting(out, size, "user", pgr_replication_user) &&
 		   append_setting(out, size, "passfile", pgr_passfile) &&
 		   append_setting(out, size, "target_session_attrs", "read-write") && strlcat(out, " ", size) < size &&
-		   strlcat(out, where, size) < size && append_setting(out, size, "host", host) &&
-		   append_setting(out, size, "port", port) && append_setting(out, size, "dbname", dbname) &&
+		   strlcat(out, where, size) < size && append_setting(out, size, "host", only->host) &&
+		   (only->host[0] == '\0' || strlcat(out, " hostaddr=''", size) < size) &&
+		   append_setting(out, size, "hostaddr", only->address) && append_setting(out, size, "port", only->port) &&
+		   append_setting(out, size, "dbname", dbname) &&
 		   append_setting(out, size, "application_name", application_name) &&
 		   append_manners(out, size, dbname, COMMON_OPTIONS MORE_OPTIONS);
 }

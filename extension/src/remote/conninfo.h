@@ -5,6 +5,8 @@
 #ifndef PGR_CONNINFO_H
 #define PGR_CONNINFO_H
 
+#include "remote/query.h"
+
 #define PGR_CONNINFO_SIZE 4096
 
 /* So long a connection to another server may take to come about. */
@@ -25,10 +27,10 @@ extern bool pgr_conninfo(char *out, size_t size, int node, const char *dbname, c
 
 /*
  * The same for servers that "where" names, as libpq has it: the one that accepts
- * writes.  A host and port that are not empty are the only ones to be tried.
+ * writes.  If "only" has a host, no other server is tried.
  */
-extern bool pgr_conninfo_elsewhere(char *out, size_t size, const char *where, const char *host, const char *port,
-								   const char *dbname, const char *application_name);
+extern bool pgr_conninfo_elsewhere(char *out, size_t size, const char *where, const PgrServer *only, const char *dbname,
+								   const char *application_name);
 
 /* One more option for the session, to a conninfo with "dbname"; nothing in it is quoted.  False: it does not fit. */
 extern bool pgr_conninfo_add_option(char *conninfo, size_t size, const char *name, const char *value);

@@ -170,16 +170,14 @@ pgr_other_named(const char *conninfo)
 bool
 pgr_other_cluster_conninfo(char *out, size_t size, const char *name, const char *dbname, const char *application_name)
 {
-	char host[PGR_HOST_SIZE] = "";
-	char port[16] = "";
+	PgrServer primary;
 
 	if (!pgr_is_other_cluster(name))
 		return pgr_conninfo(out, size, pgr_node_number(name), dbname, application_name);
 	SpinLockAcquire(&shared->mutex);
-	strlcpy(host, shared->seen.host, sizeof(host));
-	strlcpy(port, shared->seen.port, sizeof(port));
+	primary = shared->seen.primary;
 	SpinLockRelease(&shared->mutex);
-	return pgr_conninfo_elsewhere(out, size, pgr_other_cluster, host, port, dbname, application_name);
+	return pgr_conninfo_elsewhere(out, size, pgr_other_cluster, &primary, dbname, application_name);
 }
 
 /* ---- the process that looks ------------------------------------------ */
@@ -406,9 +404,9 @@ look(PgrQuery *query, PgrOtherCluster *seen)
 	else if (seen->reached && !other_wal)
 		pg_atomic_write_u64(&shared->same_wal, this_look);
 	seen->other_wal = other_wal;
-	pgr_query_server(query, seen->host, sizeof(seen->host), seen->port, sizeof(seen->port));
+	seen->primary = pgr_query_server(query);
 	if (seen->reached)
-		snprintf(seen->words, sizeof(seen->words), "at %s:%s%s", seen->host, seen->port,
+		snprintf(seen->words, sizeof(seen->words), "at %s:%s%s", seen->primary.host, seen->primary.port,
 				 other_wal ? ", with other WAL" : "");
 	else
 		strlcpy(query->problem, "has a primary that accepts no writes", sizeof(query->problem));

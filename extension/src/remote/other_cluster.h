@@ -7,7 +7,7 @@
 #define PGR_OTHER_CLUSTER_H
 
 #include "access/xlogdefs.h"
-#include "settings/settings.h"
+#include "remote/query.h"
 
 /* In the place of a node's name, which has no space: the other cluster's primary. */
 #define PGR_OTHER_CLUSTER "other cluster"
@@ -39,8 +39,7 @@ typedef struct PgrOtherCluster
 	XLogRecPtr oldest;
 	bool checkpointed; /* and the WAL here was compared up to where a rewind would go back */
 	bool other_wal;	   /* it differs from that here, where the two histories say that it is the same */
-	char host[PGR_HOST_SIZE];
-	char port[16];
+	PgrServer primary;
 } PgrOtherCluster;
 
 /* How far this server has replayed, as a standby; timeline 0: it is none. */

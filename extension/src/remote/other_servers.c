@@ -7,6 +7,7 @@
  */
 #include "postgres.h"
 
+#include <netdb.h>
 #include <poll.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -42,24 +43,43 @@ take_entry(const char *list, int place, char *out, size_t size)
 	return true;
 }
 
+/* Only a connection has the options of a service.  The wrong target keeps libpq from opening it. */
+static PQconninfoOption *
+options_of_other_cluster(void)
+{
+	char conninfo[PGR_CONNINFO_SIZE + 32];
+	PQconninfoOption *options;
+	PGconn *connection;
+
+	if (!pgr_conninfo_elsewhere(conninfo, PGR_CONNINFO_SIZE, pgr_other_cluster, &(PgrServer){0}, NULL, ""))
+		return NULL;
+	strlcat(conninfo, " target_session_attrs=none", sizeof(conninfo));
+	connection = PQconnectStart(conninfo);
+	options = PQconninfo(connection);
+	PQfinish(connection);
+	return options;
+}
+
 bool
 pgr_other_server(int place, PgrOtherServer *server)
 {
-	char conninfo[PGR_CONNINFO_SIZE];
-	bool fits = pgr_conninfo_elsewhere(conninfo, sizeof(conninfo), pgr_other_cluster, "", "", NULL, "");
-	PQconninfoOption *options = fits ? PQconninfoParse(conninfo, NULL) : NULL;
+	PQconninfoOption *options = options_of_other_cluster();
 	const char *hosts = value_of(options, "host"), *ports = value_of(options, "port");
+	const char *addresses = value_of(options, "hostaddr");
+	PgrServer *at = &server->at;
 	bool exists = place == 0;
 
 	*server = (PgrOtherServer){.name = "one of its addresses"};
-	/* With these two parameters the hosts or ports are not all in the lists. */
-	if (hosts[0] != '\0' && value_of(options, "hostaddr")[0] == '\0' && value_of(options, "service")[0] == '\0')
+	if (hosts[0] != '\0' || addresses[0] != '\0')
 	{
-		exists = take_entry(hosts, place, server->host, sizeof(server->host));
-		if (!take_entry(ports, strchr(ports, ',') != NULL ? place : 0, server->port, sizeof(server->port)) ||
-			server->port[0] == '\0')
-			strlcpy(server->port, DEF_PGPORT_STR, sizeof(server->port));
-		snprintf(server->name, sizeof(server->name), "%s:%s", server->host, server->port);
+		exists = take_entry(hosts, place, at->host, sizeof(at->host));
+		exists |= take_entry(addresses, place, at->address, sizeof(at->address));
+		if (at->host[0] == '\0')
+			strlcpy(at->host, at->address, sizeof(at->host));
+		if (!take_entry(ports, strchr(ports, ',') != NULL ? place : 0, at->port, sizeof(at->port)) ||
+			at->port[0] == '\0')
+			strlcpy(at->port, DEF_PGPORT_STR, sizeof(at->port));
+		snprintf(server->name, sizeof(server->name), "%s:%s", at->host, at->port);
 	}
 	PQconninfoFree(options);
 	return exists;
@@ -74,9 +94,8 @@ can_be_parsed(const char *conninfo)
 	return options != NULL;
 }
 
-bool
-pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, const char *dbname, const char *application_name,
-				  bool only_primary)
+static bool
+log_in(PgrQuery *query, const PgrServer *server, const char *dbname, const char *application_name, bool only_primary)
 {
 	char conninfo[PGR_CONNINFO_SIZE + 128];
 
@@ -88,8 +107,7 @@ pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, const char *dbn
 	if (strstr(pgr_other_cluster, "://") != NULL)
 		return pgr_fail(query->problem, sizeof(query->problem),
 						"cannot be asked: write pg_replica.other_cluster as host=... port=..., not as a URI");
-	if (!pgr_conninfo_elsewhere(conninfo, PGR_CONNINFO_SIZE, pgr_other_cluster, server->host, server->port, dbname,
-								application_name))
+	if (!pgr_conninfo_elsewhere(conninfo, PGR_CONNINFO_SIZE, pgr_other_cluster, server, dbname, application_name))
 		return pgr_fail(query->problem, sizeof(query->problem),
 						"cannot be asked: pg_replica.other_cluster is too long");
 	if (!can_be_parsed(pgr_other_cluster))
@@ -99,6 +117,36 @@ pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, const char *dbn
 	strlcat(conninfo, dbname == NULL ? " dbname=replication replication=true" : "", sizeof(conninfo));
 	strlcat(conninfo, only_primary ? "" : " target_session_attrs=any", sizeof(conninfo));
 	return pgr_query_connect(query, conninfo);
+}
+
+/* One name can stand for several servers.  Its addresses of the other family are taken for those of the same ones. */
+bool
+pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, const char *dbname, const char *application_name,
+				  bool only_primary)
+{
+	PgrServer next = server->at;
+	bool connected = log_in(query, &next, dbname, application_name, only_primary);
+	const PgrQuery first = *query;
+	struct addrinfo wanted = {.ai_family = strchr(first.hung, ':') ? AF_INET6 : AF_INET, .ai_socktype = SOCK_STREAM};
+	struct addrinfo *all;
+
+	if (connected || first.hung[0] == '\0' || next.address[0] != '\0' ||
+		getaddrinfo(next.host, NULL, &wanted, &all) != 0)
+		return connected;
+	for (const struct addrinfo *one = all; one != NULL && !connected; one = one->ai_next)
+	{
+		PgrQuery attempt = first;
+
+		if (getnameinfo(one->ai_addr, one->ai_addrlen, next.address, sizeof(next.address), NULL, 0, NI_NUMERICHOST) !=
+				0 ||
+			strcmp(next.address, first.hung) == 0)
+			continue;
+		connected = log_in(&attempt, &next, dbname, application_name, only_primary);
+		if (connected || query->outcome == PGR_OUTCOME_NO_ANSWER || pgr_outcome_leaves_doubt(attempt.outcome))
+			*query = attempt;
+	}
+	freeaddrinfo(all);
+	return connected;
 }
 
 static bool

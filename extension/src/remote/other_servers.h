@@ -13,8 +13,7 @@
 
 typedef struct PgrOtherServer
 {
-	char host[PGR_HOST_SIZE]; /* empty: libpq goes through all servers by itself */
-	char port[16];
+	PgrServer at;				   /* without a host if the setting names none, or cannot be read */
 	char name[PGR_HOST_SIZE + 32]; /* for messages */
 } PgrOtherServer;
 

@@ -146,8 +146,8 @@ hear(Hearing *hearing, int socket, short happened)
 }
 
 /*
- * A server that says nothing is cut off after a while, and libpq goes on to
- * the next address, if there is one.
+ * A server that says nothing is cut off after a while.  libpq then goes on to the next address only if this one has not
+ * taken the connection.
  */
 static bool
 finish_connecting(PgrQuery *query, Hearing *hearing)
@@ -173,7 +173,10 @@ finish_connecting(PgrQuery *query, Hearing *hearing)
 			if (query->is_over != NULL && query->is_over())
 				return false;
 			if (state == PGRES_POLLING_READING)
+			{
 				pgr_conninfo_limit_was_short();
+				strlcpy(query->hung, PQhostaddr(query->connection), sizeof(query->hung));
+			}
 			snprintf(hearing->cut_off, sizeof(hearing->cut_off), "\"%s\", port %s", PQhost(query->connection),
 					 PQport(query->connection));
 			(void) shutdown(socket, SHUT_RDWR);
@@ -250,7 +253,7 @@ pgr_query_connect(PgrQuery *query, const char *conninfo)
 
 	query->connection = NULL;
 	query->outcome = PGR_OUTCOME_UNKNOWN;
-	query->sqlstate[0] = query->problem[0] = '\0';
+	query->sqlstate[0] = query->problem[0] = query->hung[0] = '\0';
 	strlcpy(language, setlocale(LC_MESSAGES, NULL), sizeof(language));
 	(void) setlocale(LC_MESSAGES, "C");
 	connected = connect_in_english(query, conninfo);
@@ -269,11 +272,18 @@ pgr_query_close(PgrQuery *query)
 	query->connection = NULL;
 }
 
-void
-pgr_query_server(const PgrQuery *query, char *host, size_t host_size, char *port, size_t port_size)
+PgrServer
+pgr_query_server(const PgrQuery *query)
 {
-	strlcpy(host, PQhost(query->connection), host_size);
-	strlcpy(port, PQport(query->connection), port_size);
+	PgrServer server;
+
+	strlcpy(server.host, PQhost(query->connection), sizeof(server.host));
+	strlcpy(server.address, PQhostaddr(query->connection), sizeof(server.address));
+	/* libpq leaves out the zone of an IPv6 address. */
+	if (strchr(server.host, '%') != NULL)
+		server.address[0] = '\0';
+	strlcpy(server.port, PQport(query->connection), sizeof(server.port));
+	return server;
 }
 
 static void

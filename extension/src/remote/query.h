@@ -9,16 +9,28 @@
 #define PGR_QUERY_H
 
 #include "remote/outcome.h"
+#include "settings/settings.h"
+
+#define PGR_NUMERIC_HOST_SIZE 64
+
+/* One server, in libpq's words. */
+typedef struct PgrServer
+{
+	char host[PGR_HOST_SIZE];
+	char address[PGR_NUMERIC_HOST_SIZE]; /* empty: any of the host's */
+	char port[16];
+} PgrServer;
 
 typedef struct PgrQuery
 {
-	struct pg_conn *connection; /* libpq's PGconn */
-	bool (*is_over)(void);		/* nobody waits for the answer any more; may be NULL */
-	bool keeps_password;		/* it is not the nodes' own: no other is tried */
-	bool other_site;			/* the server is of the cluster that pg_replica.other_cluster names */
-	PgrOutcome outcome;			/* of the login, or of the last question that failed */
-	char sqlstate[6];			/* of a failure; empty if the server did not say one */
-	char problem[512];			/* the same, to be read behind the node's name, with what to do about it */
+	struct pg_conn *connection;		  /* libpq's PGconn */
+	bool (*is_over)(void);			  /* nobody waits for the answer any more; may be NULL */
+	bool keeps_password;			  /* it is not the nodes' own: no other is tried */
+	bool other_site;				  /* the server is of the cluster that pg_replica.other_cluster names */
+	PgrOutcome outcome;				  /* of the login, or of the last question that failed */
+	char sqlstate[6];				  /* of a failure; empty if the server did not say one */
+	char problem[512];				  /* the same, to be read behind the node's name, with what to do about it */
+	char hung[PGR_NUMERIC_HOST_SIZE]; /* the address that took the connection and fell silent; libpq tried no further */
 } PgrQuery;
 
 /*
@@ -32,7 +44,7 @@ extern void pgr_query_close(PgrQuery *query);
 extern void pgr_query_mend_password(const char *conninfo, bool other_site);
 
 /* Which of several servers it is connected to. */
-extern void pgr_query_server(const PgrQuery *query, char *host, size_t host_size, char *port, size_t port_size);
+extern PgrServer pgr_query_server(const PgrQuery *query);
 
 /* Calls row, if it is not NULL, for each one, with its columns as text; false if the query failed. */
 typedef void (*PgrRow)(char *const *values, void *argument);

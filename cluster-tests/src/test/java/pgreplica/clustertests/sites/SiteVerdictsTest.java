@@ -7,6 +7,8 @@ import static pgreplica.clustertests.support.Guarantee.P2;
 import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.time.Duration;
 import java.util.List;
@@ -51,6 +53,24 @@ class SiteVerdictsTest {
             Sites.insert(second, 1);
             assertThat(follower.log()).contains("WAL when it was last seen");
             first.killAll();
+        }
+    }
+
+    /** The kernel takes the connections to the first address, and nobody reads from them. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void thePrimaryIsFoundBehindAnAddressThatHangs() throws IOException {
+        try (var first = Cluster.of(1).start();
+                var second = Sites.found(1);
+                var hanging = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
+            var follower = follow(second, first);
+            follower.sql("alter system set pg_replica.other_cluster = 'hostaddr=127.0.0.1,127.0.0.1 port="
+                    + hanging.getLocalPort() + "," + first.awaitPrimary().spec().port() + "'");
+            follower.restart();
+            Sites.awaitFollowing(second, first);
+            Sites.insert(first, 1);
+            Sites.awaitRows(second, 1);
         }
     }
 
