@@ -4,6 +4,15 @@
 -- The owner of the database can put operators and functions into the extension's schema, and a superuser runs this.
 SET LOCAL search_path = pg_catalog, pg_temp;
 
+-- Appends an argument. No command does that. Changed in the catalog, the function keeps its grants, and the objects that
+-- call it. restart() serves as the model, because it has two booleans that default to false.
+UPDATE pg_proc SET proargnames = '{allow_loss, other_site_lost}',
+    (pronargs, pronargdefaults, proargtypes, proargdefaults) = (SELECT pronargs, pronargdefaults, proargtypes, proargdefaults
+        FROM pg_proc WHERE oid = 'pg_replica.restart(boolean, boolean)'::regprocedure)
+WHERE oid = 'pg_replica.promote_cluster(boolean)'::regprocedure;
+COMMENT ON FUNCTION pg_replica.promote_cluster(boolean, boolean) IS
+    'makes the best node of this standby cluster primary, after the other site has handed over or is declared lost; with allow_loss also while its primary answers';
+
 -- Shows only the column attention of members(), which includes the reason.
 CREATE OR REPLACE VIEW pg_replica.overview AS
 WITH nodes AS (

@@ -253,12 +253,12 @@ AS 'MODULE_PATHNAME', 'pgr_sql_discard_and_follow';
 COMMENT ON FUNCTION pg_replica.discard_and_follow(text) IS
     'as follow_cluster(), and deletes what only this cluster has; takes the cluster_id that status() shows here';
 
-CREATE FUNCTION pg_replica.promote_cluster(allow_loss boolean DEFAULT false)
+CREATE FUNCTION pg_replica.promote_cluster(allow_loss boolean DEFAULT false, other_site_lost boolean DEFAULT false)
 RETURNS text
 LANGUAGE C VOLATILE PARALLEL UNSAFE
 AS 'MODULE_PATHNAME', 'pgr_sql_promote_cluster';
-COMMENT ON FUNCTION pg_replica.promote_cluster(boolean) IS
-    'this cluster follows no other one any more, and its best node becomes primary; with allow_loss also while the other primary answers';
+COMMENT ON FUNCTION pg_replica.promote_cluster(boolean, boolean) IS
+    'makes the best node of this standby cluster primary, after the other site has handed over or is declared lost; with allow_loss also while its primary answers';
 
 -- ---- shared settings -------------------------------------------------------
 

@@ -268,7 +268,8 @@ pgr_event_other_seen(PgrWriter *to, const PgrOtherCluster *seen)
 	pgr_put_u8(to, seen->checkpointed);
 	pgr_put_u8(to, seen->reached && seen->other_wal);
 	pgr_put_u8(to, !seen->reached && seen->may_have_primary);
-	pgr_put_u8(to, !seen->reached && seen->still_streams);
+	pgr_put_u8(to, !seen->reached && seen->standbys.still_stream);
+	pgr_put_u8(to, !seen->reached && seen->standbys.follow);
 }
 
 static inline void

@@ -385,7 +385,7 @@ look(PgrQuery *query, PgrOtherCluster *seen)
 	SpinLockRelease(&shared->mutex);
 	seen->reached = false;
 	patience_ends_ms = pgr_now_ms() + CONNECT_WITHIN_MS;
-	if (logs_in && !pgr_other_connect_to_primary(query, is_followed(), shared->has_own_primary, &seen->still_streams))
+	if (logs_in && !pgr_other_connect_to_primary(query, is_followed(), shared->has_own_primary, &seen->standbys))
 	{
 		seen->silent = query->outcome == PGR_OUTCOME_NO_ANSWER;
 		return false;
@@ -451,7 +451,8 @@ pgr_other_loop(void)
 	{
 		bool was_connected = query.connection != NULL;
 
-		seen.may_have_primary = seen.still_streams = seen.silent = false;
+		seen.may_have_primary = seen.silent = false;
+		seen.standbys = (PgrOtherStandbys){0};
 		if (!look(&query, &seen))
 		{
 			seen.may_have_primary = seen.may_have_primary || pgr_outcome_leaves_doubt(query.outcome);

@@ -25,12 +25,19 @@ typedef struct PgrOtherStep
 	XLogRecPtr end; /* where the next one left it; 0: this is the last */
 } PgrOtherStep;
 
+/* What the servers of a cluster without a reachable primary say. */
+typedef struct PgrOtherStandbys
+{
+	bool still_stream; /* one of them streams, so a primary may run */
+	bool follow;	   /* at least half of the listed servers say that their cluster follows another one */
+} PgrOtherStandbys;
+
 typedef struct PgrOtherCluster
 {
 	bool reached;		   /* a primary that accepts writes has answered */
 	bool may_have_primary; /* if none has: the answers of its servers do not rule one out */
-	bool still_streams;	   /* the reason for that is a standby there that streams */
 	bool silent;		   /* each of its servers was tried anew, and none has accepted or refused the login */
+	PgrOtherStandbys standbys;
 	char words[PGR_OTHER_WORDS_SIZE];
 	uint64 system_identifier;
 	uint32 n_steps;

@@ -149,13 +149,15 @@ pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, const char *dbn
 	return connected;
 }
 
+/* A standby that does not stream says why.  It is counted in "following" if its cluster follows another one. */
 static bool
-other_server_streams(const PgrQuery *patience, const PgrOtherServer *server)
+other_server_streams(const PgrQuery *patience, const PgrOtherServer *server, int *following)
 {
 	PgrQuery query = {.is_over = patience->is_over};
 	bool admitted = pgr_other_connect(&query, server, NULL, ADMITTED_WHILE_STREAMING, false);
 
 	pgr_query_close(&query);
+	*following += !admitted && query.follows;
 	return admitted;
 }
 
@@ -239,14 +241,15 @@ collect_scouts(const Scout *scouts, bool early)
 
 /* A server that starts, stops or is a standby without a primary takes no commits, and so leaves no doubt. */
 static bool
-find_primary(PgrQuery *query, const Scout *scouts, bool has_own_primary, bool *still_streams)
+find_primary(PgrQuery *query, const Scout *scouts, bool has_own_primary, PgrOtherStandbys *standbys)
 {
 	char doubt[sizeof(query->problem)] = "";
 	char others[sizeof(query->problem)] = "";
 	PgrOutcome of_all = PGR_OUTCOME_NO_ANSWER;
 	PgrOtherServer server;
+	int following = 0, i;
 
-	for (int i = 0; pgr_other_server(i, &server); i++)
+	for (i = 0; pgr_other_server(i, &server); i++)
 	{
 		if (!(i < PGR_MAX_NODES && scout_found_silence(&scouts[i], query)) &&
 			pgr_other_connect(query, &server, PGR_DATABASE, PGR_OTHER_APPLICATION, true))
@@ -258,9 +261,10 @@ find_primary(PgrQuery *query, const Scout *scouts, bool has_own_primary, bool *s
 		if (pgr_outcome_leaves_doubt(query->outcome))
 			snprintf(doubt, sizeof(doubt), "has a server at %s that %s", server.name, query->problem);
 		/* The standbys of a cluster that follows this one stream from the primary here. */
-		else if (!has_own_primary && query->outcome == PGR_OUTCOME_STANDBY && other_server_streams(query, &server))
+		else if (!has_own_primary && query->outcome == PGR_OUTCOME_STANDBY &&
+				 other_server_streams(query, &server, &following))
 		{
-			*still_streams = true;
+			standbys->still_stream = true;
 			snprintf(doubt, sizeof(doubt),
 					 "has a server at %s that still streams from a primary that is not reached from here: wait a "
 					 "minute, or see that pg_replica.other_cluster lists all nodes",
@@ -272,12 +276,16 @@ find_primary(PgrQuery *query, const Scout *scouts, bool has_own_primary, bool *s
 			strlcat(others, query->problem, sizeof(others));
 		}
 	}
+	/* A node that is cut off can have missed that its cluster follows no more.  The former primary may be restarting.
+	 */
+	if (doubt[0] == '\0' && following > 0 && 2 * following >= i)
+		standbys->follow = true;
 	query->outcome = doubt[0] != '\0' ? PGR_OUTCOME_UNKNOWN : of_all;
 	return pgr_fail(query->problem, sizeof(query->problem), "%s", doubt[0] != '\0' ? doubt : others);
 }
 
 bool
-pgr_other_connect_to_primary(PgrQuery *query, bool at_once, bool has_own_primary, bool *still_streams)
+pgr_other_connect_to_primary(PgrQuery *query, bool at_once, bool has_own_primary, PgrOtherStandbys *standbys)
 {
 	Scout scouts[PGR_MAX_NODES] = {0};
 	int limit = pgr_conninfo_limit_ms();
@@ -286,7 +294,7 @@ pgr_other_connect_to_primary(PgrQuery *query, bool at_once, bool has_own_primary
 
 	for (int i = 1; at_once && i < PGR_MAX_NODES && pgr_other_server(i, &server); i++)
 		send_scout(&scouts[i], &server);
-	found = find_primary(query, scouts, has_own_primary, still_streams);
+	found = find_primary(query, scouts, has_own_primary, standbys);
 	if (collect_scouts(scouts, found || (query->is_over != NULL && query->is_over())) &&
 		limit == pgr_conninfo_limit_ms())
 		pgr_conninfo_limit_was_short();

@@ -5,6 +5,7 @@
 #ifndef PGR_OTHER_SERVERS_H
 #define PGR_OTHER_SERVERS_H
 
+#include "remote/other_cluster.h"
 #include "remote/query.h"
 #include "settings/settings.h"
 
@@ -29,9 +30,10 @@ extern bool pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, con
  * primary may run all the same, and else PGR_OUTCOME_STANDBY if a standby has answered.  With "at_once", children of
  * this process wait for silent servers side by side.
  *
- * "has_own_primary" says whether this node's cluster has one.  If it has none, a standby there that streams leaves a
- * primary possible; that sets "still_streams", which may be NULL if it has one.
+ * "has_own_primary" says whether this node's cluster has one.  If it has none, the standbys there are asked what they
+ * do.  Their answers go into "standbys", which may be NULL if it has one.
  */
-extern bool pgr_other_connect_to_primary(PgrQuery *query, bool at_once, bool has_own_primary, bool *still_streams);
+extern bool pgr_other_connect_to_primary(PgrQuery *query, bool at_once, bool has_own_primary,
+										 PgrOtherStandbys *standbys);
 
 #endif /* PGR_OTHER_SERVERS_H */

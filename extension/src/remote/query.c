@@ -21,6 +21,8 @@
 /* A list of many files takes its time. */
 #define ANSWER_LIMIT_MS (10 * 60 * 1000)
 #define COLUMNS_MAX 8
+/* The end of a refusal by fence/admission.c, with the core's reason.  All releases must keep these words. */
+#define FOLLOWS "not serving as the primary: the cluster follows another one."
 
 /* Nothing that a server mentions besides is an answer. */
 static void
@@ -88,6 +90,7 @@ refused(PgrQuery *query, const char *message, PgrHeard heard)
 		return pgr_fail(query->problem, sizeof(query->problem), "cannot be reached: %s", message);
 	}
 	length = strcspn(text, "\n");
+	query->follows = strstr(text, FOLLOWS) != NULL;
 	if (query->outcome != PGR_OUTCOME_REFUSED)
 		snprintf(query->problem, sizeof(query->problem), "cannot be used now: %.*s", length, text);
 	else if (strcmp(query->sqlstate, "28000") == 0 && follows_tls_error(message, text))

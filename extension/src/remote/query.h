@@ -28,6 +28,7 @@ typedef struct PgrQuery
 	bool keeps_password;			  /* it is not the nodes' own: no other is tried */
 	bool other_site;				  /* the server is of the cluster that pg_replica.other_cluster names */
 	PgrOutcome outcome;				  /* of the login, or of the last question that failed */
+	bool follows;					  /* the server has refused the login because its cluster follows another one */
 	char sqlstate[6];				  /* of a failure; empty if the server did not say one */
 	char problem[512];				  /* the same, to be read behind the node's name, with what to do about it */
 	char hung[PGR_NUMERIC_HOST_SIZE]; /* the address that took the connection and fell silent; libpq tried no further */

@@ -209,10 +209,21 @@ pgr_sql_discard_and_follow(PG_FUNCTION_ARGS)
 	return request_unlogged(fcinfo, "follow_cluster", 1, &option);
 }
 
+/* The core first waits for the other site to hand over, and then for the promotion. */
 Datum
 pgr_sql_promote_cluster(PG_FUNCTION_ARGS)
 {
-	return request(fcinfo, "promote_cluster", is_true(fcinfo, 0) ? 1 : 0, (const char *[]){"allow_loss"});
+	bool can_declare = PG_NARGS() > 1; /* before version 2.0.0 of the extension there is one argument */
+	bool lost = can_declare && is_true(fcinfo, 1);
+	const char *options[2];
+	int n = 0;
+
+	if (is_true(fcinfo, 0))
+		options[n++] = "allow_loss";
+	if (can_declare)
+		options[n++] = lost ? "other_site_lost" : "other_site_not_lost";
+	pgr_call_log("promote_cluster", is_true(fcinfo, 0) ? "allow_loss" : lost ? "other_site_lost" : "");
+	return request_within(fcinfo, 2 * PGR_REQUEST_WITHIN_MS, "promote_cluster", n, options);
 }
 
 Datum

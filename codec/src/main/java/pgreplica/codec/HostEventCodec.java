@@ -160,7 +160,7 @@ public final class HostEventCodec {
 
     private static OtherCluster readOther(ByteReader in) {
         return new OtherCluster(in.bool(), in.str(), in.i64(), ClusterCodec.readAncestry(in), Words.readLsn(in),
-                Words.readLsn(in), in.bool(), in.bool(), in.bool(), in.bool());
+                Words.readLsn(in), in.bool(), in.bool(), in.bool(), in.bool(), in.bool());
     }
 
     static void writeOther(ByteWriter out, OtherCluster cluster) {
@@ -174,6 +174,7 @@ public final class HostEventCodec {
         out.bool(cluster.hasOtherWal());
         out.bool(cluster.mayHavePrimary());
         out.bool(cluster.stillStreams());
+        out.bool(cluster.follows());
     }
 
     private static HostEvent.File readFile(ByteReader in) {

@@ -15,6 +15,9 @@ public final class RequestCodec {
     private static final String DISCARD = "discard=";
     private static final String CONSENT = "consent=";
     private static final String ARCHIVED = "archived=";
+    private static final String SITE_LOST = "other_site_lost";
+    private static final String SITE_NOT_LOST = "other_site_not_lost";
+    private static final String SITE_FOLLOWS = "other_site_follows";
 
     private RequestCodec() {}
 
@@ -30,7 +33,7 @@ public final class RequestCodec {
                         valueOf(DISCARD, words));
             case "adopt" -> new Request.Adopt(valueOf(CONSENT, words),
                     valueOf(ARCHIVED, words).map(Words::timeline).orElse(Timeline.NONE));
-            case "promote_cluster" -> new Request.PromoteCluster(words.contains(ALLOW_LOSS));
+            case "promote_cluster" -> new Request.PromoteCluster(words.contains(ALLOW_LOSS), otherSite(words));
             case "switchover", "can_take_over", "reinit", "remove_node", "add_node" -> aboutNode(verb, words);
             default -> new Request.Unknown(verb, false);
         };
@@ -46,6 +49,12 @@ public final class RequestCodec {
             case "reinit" -> new Request.Reinit(node, words.lastIndexOf(IN_PLACE) > 0);
             default -> new Request.Remove(node, verb.equals("remove_node"));
         };
+    }
+
+    private static Request.Site otherSite(List<String> words) {
+        if (words.contains(SITE_LOST)) return Request.Site.LOST;
+        if (words.contains(SITE_FOLLOWS)) return Request.Site.FOLLOWS;
+        return words.contains(SITE_NOT_LOST) ? Request.Site.NOT_LOST : Request.Site.UNSAID;
     }
 
     private static Optional<String> valueOf(String name, List<String> words) {
@@ -95,7 +104,12 @@ public final class RequestCodec {
                 words.add(ARCHIVED + archived.number());
                 yield "adopt";
             }
-            case Request.PromoteCluster _ -> "promote_cluster";
+            case Request.PromoteCluster(_, var site) -> {
+                if (site == Request.Site.LOST) words.add(SITE_LOST);
+                if (site == Request.Site.NOT_LOST) words.add(SITE_NOT_LOST);
+                if (site == Request.Site.FOLLOWS) words.add(SITE_FOLLOWS);
+                yield "promote_cluster";
+            }
             case Request.Unknown(var name, _) -> name;
         });
         out.list(words, ByteWriter::str);

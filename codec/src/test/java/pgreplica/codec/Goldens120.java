@@ -57,7 +57,7 @@ final class Goldens120 {
                 request("force-new-cluster", new Request.ForceNewCluster(true)),
                 request("follow-cluster", new Request.FollowCluster(true, true, Optional.empty())),
                 request("discard-and-follow", new Request.FollowCluster(false, false, Optional.of("c0ffee-1"))),
-                request("promote-cluster", new Request.PromoteCluster(true)),
+                request("promote-cluster", new Request.PromoteCluster(true, Request.Site.UNSAID)),
                 request("unknown", new Request.Unknown("dance", false)));
     }
 

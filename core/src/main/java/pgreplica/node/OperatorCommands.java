@@ -44,12 +44,31 @@ final class OperatorCommands {
         } else if (turn.raft.isLeader()) {
             accept(turn, requestId, request);
         } else if (turn.leaderNode().isEmpty()) {
-            Requests.reply(turn, requestId, false,
-                    Membership.whyNoLeader(turn) + ", so no node can carry out the request; see pg_replica.check()");
+            Requests.reply(turn, requestId, false, noLeader(turn));
         } else {
-            Requests.keep(turn, requestId, request.passedOn());
-            turn.send(turn.leaderNode().get(), new PeerMessage.ForwardedRequest(requestId, asked));
+            Requests.keep(turn, requestId, passedOn(turn, request));
         }
+    }
+
+    /**
+     * The request as it stands after a try to pass it on. A data node judges the other site by itself first, since the
+     * leader may be a witness that does not reach that site.
+     */
+    private static Waiting passedOn(Turn turn, Waiting request) {
+        if (turn.leaderNode().isEmpty()) return request.refused(Optional.of(noLeader(turn)));
+        var asked = request.asked();
+        if (asked instanceof Request.PromoteCluster promote && FollowedCluster.isFollowed(turn)
+                && !turn.settings.witness()) {
+            var doubt = SiteChange.doubt(turn, promote, request.sinceMillis());
+            if (doubt.isPresent()) return request.refused(doubt);
+            if (!promote.consents()) asked = new Request.PromoteCluster(false, Request.Site.FOLLOWS);
+        }
+        turn.send(turn.leaderNode().get(), new PeerMessage.ForwardedRequest(request.id(), asked));
+        return request.passedOn().renewed(turn.now);
+    }
+
+    private static String noLeader(Turn turn) {
+        return Membership.whyNoLeader(turn) + ", so no node can carry out the request; see pg_replica.check()";
     }
 
     static void forwarded(Turn turn, NodeId from, long requestId, Request asked) {
@@ -97,17 +116,26 @@ final class OperatorCommands {
         for (var key : turn.requests.keySet()) {
             var request = turn.requests.get(key);
             if (request.refusal().isEmpty()) continue;
-            // The host looks at the other cluster only once a second, and that cluster's servers may just be
-            // restarting.
-            boolean concernsOther = request.asked() instanceof Request.FollowCluster
-                    || request.asked() instanceof Request.PromoteCluster;
-            long patience = turn.settings.electionTimeoutMillis() * (concernsOther ? 4L : 1L);
+            boolean waitsHere = request.asked() instanceof Request.PromoteCluster && request.origin().isEmpty();
+            if (!turn.raft.isLeader() && !waitsHere) {
+                Requests.answer(turn, key, false, doesNotLead(turn).get());
+                continue;
+            }
+            long patience = turn.settings.electionTimeoutMillis() * patience(turn, request.asked());
             boolean waited = turn.now - request.sinceMillis() >= patience;
-            var next = turn.raft.isLeader() ? begun(turn, key, request) : request.refused(doesNotLead(turn));
-            if (next.refusal().isPresent() && (waited || !turn.raft.isLeader()))
-                Requests.answer(turn, key, false, next.refusal().get());
+            var next = turn.raft.isLeader() ? begun(turn, key, request) : passedOn(turn, request);
+            if (next.refusal().isPresent() && waited) Requests.answer(turn, key, false, next.refusal().get());
             else Requests.keep(turn, key, next);
         }
+    }
+
+    /**
+     * For how many election timeouts a request is tried. The host looks at the other cluster only once a second, and
+     * that cluster's servers may just be restarting. After a handover they do.
+     */
+    private static long patience(Turn turn, Request asked) {
+        if (asked instanceof Request.PromoteCluster promote) return SiteChange.awaitsHandover(turn, promote) ? 7 : 4;
+        return asked instanceof Request.FollowCluster ? 4 : 1;
     }
 
     /** The request as it stands after a try to begin it. */
@@ -134,7 +162,10 @@ final class OperatorCommands {
                 request.refused(Optional.of("only the server that is asked can go on alone"));
             case Request.FollowCluster follow ->
                 request.refused(SiteChange.beginToFollow(turn, follow, request.origin(), OtherSite::begin));
-            case Request.PromoteCluster promote -> request.refused(SiteChange.beginToStandAlone(turn, promote));
+            case Request.PromoteCluster promote -> {
+                var refusal = SiteChange.beginToStandAlone(turn, promote, request.sinceMillis());
+                yield refusal.isPresent() ? request.refused(refusal) : request.refused(refusal).renewed(turn.now);
+            }
         };
     }
 
@@ -204,7 +235,7 @@ final class OperatorCommands {
                     removal.node() + (removal.removed() ? " is not of the cluster any more" : " may join the cluster"));
             case Request.FollowCluster _ ->
                 when(FollowedCluster.isFollowed(turn), "this cluster follows the other one");
-            case Request.PromoteCluster _ -> SiteChange.outcomeOfPromotion(turn);
+            case Request.PromoteCluster promote -> SiteChange.outcomeOfPromotion(turn, promote);
             case Request.Reinit(var node, _) ->
                 when(Reinit.hasBegun(turn, request), node + " takes a new copy of the data");
         };

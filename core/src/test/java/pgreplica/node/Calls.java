@@ -29,7 +29,9 @@ final class Calls {
             case "add_node" -> new Request.Remove(new NodeId(words.getFirst()), false);
             case "force_new_cluster" -> new Request.ForceNewCluster(words.contains("carry_out"));
             case "follow_cluster" -> new Request.FollowCluster(loss, words.contains("no_tables"), discards.findFirst());
-            case "promote_cluster" -> new Request.PromoteCluster(loss);
+            case "promote_cluster" -> new Request.PromoteCluster(loss,
+                    words.contains("other_site_lost") ? Request.Site.LOST
+                            : words.contains("older_extension") ? Request.Site.UNSAID : Request.Site.NOT_LOST);
             default -> new Request.Unknown(function, false);
         };
     }

@@ -21,7 +21,9 @@ import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.OtherCluster;
 import pgreplica.node.message.PeerMessage;
+import pgreplica.node.message.Request;
 import pgreplica.node.report.Checks;
+import pgreplica.node.site.SiteChange;
 import pgreplica.node.state.Turn;
 
 /**
@@ -29,12 +31,13 @@ import pgreplica.node.state.Turn;
  */
 class FollowedClusterTest {
     private static final int AGES = 20_000;
+    private static final String LOST = "other_site_lost";
     /** The other cluster as the host tells it before its first look. */
     private static final OtherCluster NAMED = new OtherCluster(false, "", 0,
-            new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, false, false);
+            new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, false, false, false);
     /** The other cluster as the host tells it when a server there refuses the login. */
     private static final OtherCluster REFUSING = new OtherCluster(false, "has a server at a1:5432 that refuses", 0,
-            new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, true, false);
+            new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, true, false, false);
 
     private SmallCluster cluster;
     private SmallCluster.Member other;
@@ -57,6 +60,7 @@ class FollowedClusterTest {
         cluster.done.clear();
         cluster.give(node, request(7, verb, arguments));
         cluster.run(5000);
+        if (cluster.last(node, Action.Reply.class).isEmpty()) cluster.run(2500);
         return cluster.last(node, Action.Reply.class)
                 .orElseThrow(() -> new AssertionError(String.join("\n", cluster.log)));
     }
@@ -277,16 +281,97 @@ class FollowedClusterTest {
     void aPrimaryThatAnswersIsNotReplacedWithoutAllowLoss() {
         follow();
         assertThat(ask("n3", "promote_cluster").text()).startsWith("the other cluster has a primary, at a1:5432");
+        assertThat(ask("n3", "promote_cluster", LOST).text()).startsWith("the other cluster has a primary");
         cluster.run(AGES);
         assertThat(cluster.open()).isEmpty();
         assertThat(ask("n3", "promote_cluster", "allow_loss").ok()).isTrue();
+    }
+
+    private void followUntilThePrimaryIsGone() {
+        follow();
+        cluster.members.values().forEach(member -> member.stalled = true);
+        other.end = new Lsn(other.end.value() + 1000);
+        cluster.run(500);
+        other.up = false;
+        cluster.run(500);
+        cluster.members.values().forEach(member -> member.upstream = Optional.empty());
+        cluster.run(500);
+    }
+
+    private String nodeThatLeads(boolean leads) {
+        return cluster.members.entrySet().stream().filter(node -> node.getValue().state.raft().isLeader() == leads)
+                .findFirst().orElseThrow().getKey().name();
+    }
+
+    /** What the host tells when the other cluster has handed over. */
+    private static Event handedOver() {
+        return new Event.OtherClusterSeen(new OtherCluster(false, "has only standbys", 0, new Ancestry(List.of()),
+                Lsn.ZERO, Lsn.ZERO, false, false, false, false, true));
+    }
+
+    /** P2: only the link may be down. */
+    @ParameterizedTest
+    @CsvSource({"false", "true"})
+    void aSilentSiteIsTakenOverOnlyWhenItIsDeclaredLost(boolean onTheLeader) {
+        followUntilThePrimaryIsGone();
+        var asked = nodeThatLeads(onTheLeader);
+        assertThat(ask(asked, "promote_cluster").text())
+                .contains("has not handed over", "call pg_replica.promote_cluster(other_site_lost => true)")
+                .doesNotContain("allow_loss");
+        assertThat(ask(asked, "promote_cluster", "older_extension").text())
+                .contains("call pg_replica.promote_cluster(allow_loss => true)").doesNotContain(LOST);
+        cluster.run(AGES);
+        assertThat(cluster.open()).isEmpty();
+        assertThat(ask(asked, "promote_cluster", LOST).text()).contains("is primary", "are lost", "1000 more bytes");
+        assertThat(cluster.open()).isPresent();
+    }
+
+    /** A node of 1.8.0 passes each call on at once. */
+    @Test
+    void theLeaderJudgesACallThatWasPassedOnUnchecked() {
+        followUntilThePrimaryIsGone();
+        cluster.inside(nodeThatLeads(true), turn -> assertThat(SiteChange.beginToStandAlone(turn,
+                new Request.PromoteCluster(false, Request.Site.UNSAID), 0).orElseThrow()).contains("allow_loss"));
+    }
+
+    @Test
+    void theFirstRefusalAfterALossNamesTheCall() {
+        follow();
+        var turn = new Turn(cluster.member("n2").state, cluster.now + 3500);
+        assertThat(SiteChange.doubt(turn, new Request.PromoteCluster(false, Request.Site.NOT_LOST), 0).orElseThrow())
+                .contains("wait 5 s", "promote_cluster(other_site_lost => true)");
+    }
+
+    /** The other site's only server restarts first. The leader may be a witness, which need not see it at all. */
+    @ParameterizedTest
+    @CsvSource({"false", "true"})
+    void aHandoverThatTheAskedNodeSeesNeedsNoConsent(boolean onTheLeader) {
+        followUntilThePrimaryIsGone();
+        cluster.abroad = Optional.empty();
+        var asked = nodeThatLeads(onTheLeader);
+        cluster.give(asked, request(8, "promote_cluster"));
+        cluster.run(6500);
+        assertThat(cluster.open()).isEmpty();
+        cluster.give(asked, handedOver());
+        cluster.run(5000);
+        assertThat(cluster.last(asked, Action.Reply.class).orElseThrow().text()).matches("node n. is primary");
+    }
+
+    /** P2: the other site may have canceled its switchover since. */
+    @Test
+    void aHandoverThatWasSeenOnlyBeforeTheCallDoesNotCount() {
+        followUntilThePrimaryIsGone();
+        cluster.abroad = Optional.empty();
+        for (var name : List.of("n1", "n2", "n3")) cluster.give(name, handedOver());
+        cluster.run(100);
+        assertThat(ask("n2", "promote_cluster").text()).contains("has not handed over");
     }
 
     /** P2: the primary there may run, and would not learn of the promotion if the logins fail both ways. */
     @Test
     void aRefusedLoginIsNoLostSite() {
         followUntilTheLoginIsRefused();
-        assertThat(ask("n2", "promote_cluster").text()).contains("a1:5432 that refuses", "Mend the login",
+        assertThat(ask("n2", "promote_cluster", LOST).text()).contains("a1:5432 that refuses", "Mend the login",
                 "is a witness, take it out of pg_replica.other_cluster",
                 "allow_loss");
         assertThat(cluster.open()).isEmpty();
@@ -300,7 +385,7 @@ class FollowedClusterTest {
         assertThat(ask("n2", "promote_cluster").text()).contains("is being looked for", "a primary may run there");
         cluster.abroad = Optional.of(other);
         cluster.run(200);
-        assertThat(ask("n2", "promote_cluster").ok()).isTrue();
+        assertThat(ask("n2", "promote_cluster", LOST).ok()).isTrue();
     }
 
     @Test
@@ -308,7 +393,7 @@ class FollowedClusterTest {
         followUntilTheLoginIsRefused();
         cluster.abroad = Optional.of(other);
         cluster.run(200);
-        assertThat(ask("n2", "promote_cluster").ok()).isTrue();
+        assertThat(ask("n2", "promote_cluster", LOST).ok()).isTrue();
     }
 
     @Test
@@ -358,7 +443,7 @@ class FollowedClusterTest {
         cluster.members.values().forEach(member -> member.upstream = Optional.empty());
         cluster.kill("n1");
         cluster.run(3000);
-        assertThat(ask("n2", "promote_cluster")).isEqualTo(new Action.Reply(7, true, "node n3 is primary"));
+        assertThat(ask("n2", "promote_cluster", LOST).text()).startsWith("node n3 is primary; commits that only");
         cluster.run(2000);
         assertThat(cluster.open()).contains(new NodeId("n3"));
         assertThat(cluster.member("n3").timeline.number()).isGreaterThan(14);
@@ -554,7 +639,8 @@ class FollowedClusterTest {
                 + " true) does without what was written there"));
         other.up = false;
         assertThat(ask("n2", "promote_cluster", "allow_loss"))
-                .isEqualTo(new Action.Reply(7, true, "node n1 restarts, and the best node becomes primary"));
+                .isEqualTo(new Action.Reply(7, true, "node n1 restarts, and the best node becomes primary; commits"
+                        + " that only the other site has, or still accepts, are lost"));
         cluster.run(2000);
         assertThat(cluster.open()).isPresent();
         other.up = true;
@@ -601,7 +687,7 @@ class FollowedClusterTest {
     @Test
     void checkDoesNotBlameTheOtherSiteForStreamingFromThisOne() {
         var streaming = new OtherCluster(false, "has a server at b1:5432 that still streams from a primary", 0,
-                new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, true, true);
+                new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, true, true, false);
         cluster.abroad = Optional.empty();
         for (var seen : List.of(streaming, REFUSING)) {
             for (var name : List.of("n1", "n2", "n3")) cluster.give(name, new Event.OtherClusterSeen(seen));

@@ -237,7 +237,8 @@ final class SmallCluster {
         boolean reached = primary.up && primary.phase == Phase.PRIMARY;
         return new OtherCluster(reached, reached ? "at a1:5432" : "cannot be reached: connection refused",
                 primary.systemIdentifier,
-                new Ancestry(steps), primary.end, primary.oldest, true, false, false, false);
+                new Ancestry(steps), primary.end, primary.oldest, true, false, false, false,
+                primary.up && primary.phase == Phase.STANDBY);
     }
 
     private Member source(NodeId node) {

@@ -178,7 +178,7 @@ class RefusedSiteTest {
 
     private static void awaitRefusal(Node follower, String server, String answer) {
         awaitReason(follower, answer);
-        assertThatThrownBy(() -> follower.sql("select pg_replica.promote_cluster()"))
+        assertThatThrownBy(() -> follower.sql("select pg_replica.promote_cluster(other_site_lost => true)"))
                 .hasMessageContainingAll("a primary may run there", server, answer, "allow_loss");
         assertThat(problems(follower)).contains(server, answer);
         assertThat(follower.isWritable()).isFalse();

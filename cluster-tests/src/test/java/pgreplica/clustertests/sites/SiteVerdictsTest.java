@@ -16,22 +16,108 @@ import java.util.Optional;
 import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Habits;
 import pgreplica.clustertests.support.Recipe;
+import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Blueprint;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Ports;
+import pgreplica.harness.run.ServerCopy;
 
 /** What a standby cluster says of itself, and of the first site, rests on what it has tried. */
 @Tag("cluster")
 class SiteVerdictsTest {
     private static final String PROMOTE = "select pg_replica.promote_cluster()";
+    private static final String DECLARE_LOST = "select pg_replica.promote_cluster(other_site_lost => true)";
     /** Longer than a stream may owe an answer, and a look at the other site takes. */
     private static final Duration LONG_SILENCE = Duration.ofSeconds(12);
+
+    /** While the first site is paused, its standbys answer and have no primary, just as after a handover. */
+    @Test
+    @Guards(P2)
+    void onlyASiteThatHasHandedOverIsTakenOverWithoutConsent() throws IOException {
+        try (var first = Cluster.of(3).start(); var second = Sites.found(1)) {
+            var follower = follow(second, first);
+            Sites.name(first, "host=b1,b2,b3", second);
+            assertThatThrownBy(() -> follower.sql(DECLARE_LOST)).hasMessageContaining("has a primary");
+
+            var primary = first.awaitPrimary();
+            primary.sql("select pg_replica.pause()");
+            primary.kill();
+            assertThatThrownBy(() -> follower.sql(PROMOTE)).hasMessageContainingAll("has not handed over",
+                    "promote_cluster(other_site_lost => true)");
+            assertThat(follower.isWritable()).isFalse();
+
+            primary.start();
+            first.awaitWhole().awaitPrimary().sql("select pg_replica.resume()");
+            Sites.awaitFollowing(second, first);
+            Sites.follow("Planned switchover between sites", 0, first);
+            assertThat(follower.sql(PROMOTE).single()).isEqualTo("node n1 is primary");
+        }
+    }
+
+    /** A standby cluster has the first site's version of the extension, and cannot update it. */
+    @Test
+    @Guards({P2, P11})
+    @Tag("turn")
+    void withAnOlderExtensionTheRefusalPrintsACallThatItHas() throws IOException {
+        try (var first = Cluster.of(1).start(); var second = Sites.found(1)) {
+            first.awaitPrimary().sql("drop extension pg_replica; create extension pg_replica version '1.8.0'");
+            var follower = follow(second, first);
+            first.killAll();
+            var call = "promote_cluster(allow_loss => true)";
+            assertThatThrownBy(() -> follower.sql(PROMOTE)).hasMessageContainingAll("has not handed over", call)
+                    .message().doesNotContain("other_site_lost");
+            assertThat(follower.sql("select pg_replica." + call).single()).contains("is primary", "are lost");
+        }
+    }
+
+    /** The node that is asked does not pass a guess on to a leader of 1.8.0, and a new leader takes none from it. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    @Guards({P2, P11})
+    @Tag("long")
+    void aStandbyClusterOfTwoReleasesDoesNotGuess(boolean leaderIsNew) throws IOException {
+        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
+        try (var first = Cluster.of(3).untraced().build(former).start();
+                var second = Sites.found(Cluster.of(3).untraced().build(former))) {
+            follow(second, first);
+            Sites.name(first, "host=b1,b2,b3", second);
+            var asked = second.others(second.node(leaderSeenBy(second.nodes().getFirst()))).getFirst();
+            second.install(ServerCopy.builtFor(asked.version()).orElseThrow());
+            for (var node : leaderIsNew ? second.others(asked) : List.of(asked)) {
+                node.restart();
+                Sites.awaitFollowing(second, first);
+            }
+            if (leaderSeenBy(asked).equals(asked.name())) {
+                asked.freeze();
+                var other = second.others(asked).getFirst();
+                Await.condition("another node leads", LIMIT, () -> !leaderSeenBy(other).equals(asked.name()),
+                        other::describe);
+                asked.thaw();
+                Sites.awaitFollowing(second, first);
+            }
+
+            first.killAll();
+            assertThatThrownBy(() -> asked.sql(PROMOTE)).hasMessageContainingAll("has not handed over", "allow_loss");
+            first.startAll();
+            first.awaitWhole();
+            Sites.awaitFollowing(second, first);
+            Sites.follow("Planned switchover between sites", 0, first);
+            assertThat(asked.sql(PROMOTE).single()).endsWith("is primary");
+        }
+    }
+
+    private static String leaderSeenBy(Node node) {
+        return Await.value("a node leads", LIMIT,
+                () -> Optional.ofNullable(node.sql("select leader from pg_replica.status()").single()), node::describe);
+    }
 
     /** The frozen servers keep their connections open, as after a loss of power. PostgreSQL would wait for an hour. */
     @Test
@@ -44,7 +130,7 @@ class SiteVerdictsTest {
             first.nodes().forEach(Node::freeze);
             Await.condition("the second site is promoted", Cluster.PRIMARY_LIMIT, () -> {
                 try {
-                    return follower.sql(PROMOTE).single().contains("is primary");
+                    return follower.sql(DECLARE_LOST).single().contains("is primary");
                 } catch (HarnessException refused) {
                     assertThat(refused.getMessage()).contains("wait 5 s").doesNotContain("follow_cluster");
                     return false;
@@ -107,7 +193,7 @@ class SiteVerdictsTest {
             Await.staysTrue("the stream counts", LONG_SILENCE,
                     () -> follower.sql("select state from pg_replica.status()").single().equals("following"),
                     follower::describe);
-            assertThatThrownBy(() -> follower.sql(PROMOTE)).hasMessageContaining("may still receive WAL");
+            assertThatThrownBy(() -> follower.sql(DECLARE_LOST)).hasMessageContaining("may still receive WAL");
         }
     }
 

@@ -217,6 +217,27 @@ class ExtensionUpdateTest {
         }
     }
 
+    @Test
+    @Guards(P12)
+    void promoteClusterKeepsItsGrantsAndItsCallers() {
+        sql("create extension pg_replica version '1.8.0';"
+                + """
+                        grant execute on function pg_replica.promote_cluster(boolean) to watcher;
+                        create view promotion as select pg_replica.promote_cluster() as plain,
+                            pg_replica.promote_cluster(false) as positional,
+                    pg_replica.promote_cluster(allow_loss => false)""");
+        try {
+            sql(UPDATE);
+            assertThat(sql("select concat_ws(', ', plain, positional, promote_cluster) from promotion"))
+                    .containsExactly("node n1 is primary, node n1 is primary, node n1 is primary");
+            assertThat(callable("watcher")).contains("promote_cluster");
+            sql("revoke execute on function pg_replica.promote_cluster(boolean) from watcher");
+            assertThat(callable("watcher")).doesNotContain("promote_cluster");
+        } finally {
+            sql("drop view promotion");
+        }
+    }
+
     private static List<String> formerReleases() {
         var releases = sql("select version from pg_available_extension_versions v join pg_available_extensions"
                 + " using (name) where name = 'pg_replica' and version <> default_version");
@@ -231,7 +252,8 @@ class ExtensionUpdateTest {
 
     /** Without the arguments and columns to which releases have added. */
     private static List<String> dump() {
-        return statements().stream().map(line -> line.replaceAll("(members|history|switchover)\\(.*\\)", "$1()"))
+        return statements().stream()
+                .map(line -> line.replaceAll("(members|history|switchover|promote_cluster)\\(.*\\)", "$1()"))
                 .toList();
     }
 

@@ -121,6 +121,7 @@ public final class Primary {
     public static String words(Turn turn, Obstacle obstacle, boolean forPeople) {
         return switch (obstacle) {
             case NONE -> "";
+            // The other site knows a handover by these words (remote/query.c).
             case FOLLOWS_CLUSTER -> "the cluster follows another one";
             case NOT_LEADER -> turn.leaderNode().isEmpty() ? Membership.whyNoLeader(turn, forPeople)
                     : "this node is not the primary; the leader is " + turn.leaderNode().get();

@@ -54,7 +54,22 @@ public sealed interface Request {
     record FollowCluster(boolean allowsLoss, boolean noTables, Optional<String> discards) implements Request {}
 
     /** This cluster shall have the primary, and follow no other. */
-    record PromoteCluster(boolean allowsLoss) implements Request {}
+    record PromoteCluster(boolean allowsLoss, Site otherSite) implements Request {
+        /** Whether the operator gives up what only the other site has. */
+        public boolean consents() {
+            return allowsLoss || otherSite == Site.LOST;
+        }
+    }
+
+    /** What a call of {@code promote_cluster()} says of the other site. */
+    enum Site {
+        /** The caller's version of the extension has no argument {@code other_site_lost}. */
+        UNSAID,
+        NOT_LOST,
+        LOST,
+        /** The node that passes the call on has seen that the other site has handed over. */
+        FOLLOWS
+    }
 
     /** A request of a later release, or one that lacks its node. It is refused. */
     record Unknown(String name, boolean lacksNode) implements Request {}

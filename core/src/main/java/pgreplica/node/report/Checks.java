@@ -148,7 +148,7 @@ public final class Checks {
         if (follows && !FollowedCluster.isReached(turn)) {
             return row("other cluster", "", FollowedCluster.obstacle(turn).orElse(""),
                     "See whether it has a primary, and that pg_replica.other_cluster lists its nodes. If that site is "
-                            + "lost, call pg_replica.promote_cluster().");
+                            + "lost, see \"When the first site is lost\" in second-site.md.");
         }
         String confusion = FollowedCluster.confusion(turn).orElse("");
         if (confusion.isEmpty() && FollowedCluster.takesWrites(turn) && Primary.takingWrites(turn).isPresent()) {

@@ -49,7 +49,9 @@ public record Waiting(long id, Optional<NodeId> origin, Request asked, boolean g
             case Request.Switchover(var node, _) -> new Request.Switchover(node, false);
             case Request.Restart _ -> new Request.Restart(false, false);
             case Request.FollowCluster _ -> new Request.FollowCluster(false, false, Optional.empty());
-            case Request.PromoteCluster _ -> new Request.PromoteCluster(false);
+            // The answer says what is lost, whichever node gives it.
+            case Request.PromoteCluster promote ->
+                new Request.PromoteCluster(false, promote.consents() ? Request.Site.LOST : promote.otherSite());
             default -> asked;
         }, sinceMillis, term);
     }

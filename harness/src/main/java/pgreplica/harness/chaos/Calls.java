@@ -41,6 +41,7 @@ final class Calls {
             "select pg_replica.follow_cluster(allow_loss => true)",
             "select pg_replica.discard_and_follow('the id of another cluster')",
             "select pg_replica.promote_cluster()",
+            "select pg_replica.promote_cluster(other_site_lost => true)",
             "select pg_replica.promote_cluster(allow_loss => true)",
             "select pg_replica.force_new_cluster(true)",
             "select pg_promote(false)",

@@ -299,7 +299,8 @@ final class Operator {
             node.sql("select pg_wal_replay_resume() where pg_is_in_recovery()");
             node.sql("select pg_replica.resume() from pg_replica.status() where paused");
             node.sql("select pg_replica.add_node(node) from pg_replica.members() where not voter");
-            node.sql("select pg_replica.promote_cluster() from pg_replica.rules() where current and id = 22");
+            node.sql("select pg_replica.promote_cluster(other_site_lost => true) from pg_replica.rules()"
+                    + " where current and id = 22");
             // A server that restarted itself meanwhile has taken up the wrong file.
             if (node.sql("select pending_restart <> '' from pg_replica.members() where node = '" + node.name() + "'")
                     .column(0).contains("t")) {

@@ -78,7 +78,7 @@ final class OtherSite {
         Await.condition("the other site follows", Cluster.WHOLE_LIMIT,
                 () -> follower.status().extension().filter(told -> told.state().equals("following")).isPresent(),
                 follower::describe);
-        if (Calls.attempt(follower, "select pg_replica.promote_cluster()")) {
+        if (Calls.attempt(follower, "select pg_replica.promote_cluster(other_site_lost => true)")) {
             throw new HarnessException("both sites have a primary\n" + follower.describe());
         }
     }
