@@ -186,6 +186,16 @@ class OldDataTest {
     }
 
     @Test
+    void aLastPrimaryThatIsRefusedForItsReleaseIsWaitedForWithoutLimit() {
+        bootTheStandbys();
+        cluster.install("n1", "1.7.0");
+        cluster.start("n1");
+        cluster.run(20_000);
+        assertThat(cluster.open()).isEmpty();
+        assertThat(whyNoPrimary("n3")).contains("rule 97");
+    }
+
+    @Test
     void theWaitEndsAndTheHistorySaysThatTheLossIsNotKnown() {
         bootTheStandbys();
         cluster.run(5000);
