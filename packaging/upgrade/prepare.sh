@@ -272,6 +272,9 @@ prepare() {
         mark primary
     fi
     rehearse
+    ask "select name || ' = ' || quote_literal(setting) || ' is not kept; set it again when its standbys are back'
+        from pg_settings where name = 'synchronous_standby_names' and sourcefile ~ '/postgresql.auto.conf$'
+        and setting <> '' and current_setting('pg_replica.sync_mode') = 'off'"
     [[ $(ask 'show archive_command') != *pgbackrest* ]] ||
         say "pgBackRest will archive nothing until pg1-path names the new data directory, and stanza-upgrade has run"
     for address in $PEERS; do

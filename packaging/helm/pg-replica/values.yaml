@@ -17,8 +17,9 @@ replicas: 3
 # With 3 replicas: the last pod votes and holds no data. It cannot be changed after the installation.
 witness: false
 
-# pg_replica.sync_mode: "off" (asynchronous replication), quorum or quorum_available. See docs/durability.md.
-syncMode: "off"
+# pg_replica.sync_mode: auto, quorum, quorum_available, or off, with which a failover can lose commits. By default the
+# chart sets none, and replication is synchronous. See docs/durability.md.
+syncMode: ""
 # Settings of PostgreSQL and pg_replica, such as {shared_buffers: 1GB}. A change replaces the pods one at a time.
 settings: {}
 # Lines of pg_hba.conf for clients. Without any, every role may connect to every database with its password.
@@ -74,7 +75,7 @@ restore:
   # The source, as NAMESPACE_FULLNAME.
   stanza: ""
   # With a time zone: "2026-01-31 12:00:00+00". By default the end of the archive.
-  time: ""
+  time: null
   # More options of "pgbackrest restore", such as {target-timeline: 3}.
   options: {}
   # Restored data archives only into an empty stanza. This lets a release with the namespace and name of its source go
@@ -106,7 +107,7 @@ service:
   type: ClusterIP
   annotations: {}
   loadBalancerSourceRanges: []
-  loadBalancerClass: ""
+  loadBalancerClass: null
   # Local keeps the addresses of clients from outside, for the NetworkPolicy and pgHba.
   externalTrafficPolicy: ""
   # The same keys and nodePort, for one of the two services: {type: LoadBalancer}.

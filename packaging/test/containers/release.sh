@@ -74,6 +74,11 @@ is_served() {
     is_whole "$@" && leads_to "$name-write" "$primary" && leads_to "$name-read" "$(others_than "$primary" "$@" | xargs)"
 }
 await_cluster() { await "a cluster behind its services" is_served "${PODS[@]}"; }
+# Commits wait for a standby, in the mode $1.
+await_mode() {
+    await "the mode $1" answers "$name-write" \
+        "select sync_mode, left(current_setting('synchronous_standby_names'), 5) from pg_replica.status()" "$1|ANY 1"
+}
 write() { await "a write" answers "$name-write" "$1" ""; }
 all_have() {
     local pod

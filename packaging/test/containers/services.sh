@@ -77,7 +77,7 @@ survives_its_kubelet() {
 
 survives_forced_deletions() {
     local former host others since
-    install_pg --set syncMode=quorum
+    install_pg
     await_rollout
     forget "$primary"
     await_rollout
@@ -178,7 +178,7 @@ follows_a_switchover_in_time() {
 # Left to itself, pg-1 would choose pg-0, which is replaced next.
 moves_the_primary_once() {
     local before
-    install_pg --set syncMode=quorum
+    install_pg
     switch_to pg-1
     await_cluster
     await_rollout

@@ -44,8 +44,8 @@ groups:
         annotations:
           summary: Commits hang on {{ $labels.instance }}
           description: >-
-            They wait for standbys that do not stream. members() says why; pg_replica.sync_mode = quorum_available lets
-            the primary go on without them. See docs/troubleshooting.md#commits-hang
+            They wait for standbys. check() there says why, and how the primary can go on without them. See
+            docs/troubleshooting.md#commits-hang
 
       - alert: PgReplicaWalDiskFills
         expr: max by (namespace, job, instance) (pg_replica_check_problem{check="disk of pg_wal"}) == 1

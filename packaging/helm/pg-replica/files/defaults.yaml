@@ -6,7 +6,7 @@ imagePullSecrets: []
 fullnameOverride: ""
 replicas: 3
 witness: false
-syncMode: "off"
+syncMode: ""
 settings: {}
 pgHba: []
 existingSecret: ""
@@ -33,7 +33,7 @@ backup:
     requests: {cpu: 20m, memory: 64Mi}
 restore:
   stanza: ""
-  time: ""
+  time: null
   options: {}
   replacesSource: false
 storage:
@@ -51,7 +51,7 @@ service:
   type: ClusterIP
   annotations: {}
   loadBalancerSourceRanges: []
-  loadBalancerClass: ""
+  loadBalancerClass: null
   externalTrafficPolicy: ""
   write: {}
   read: {}

@@ -98,11 +98,26 @@ CREATE ROLE "{{ .user }}" LOGIN PASSWORD :'password';
 ALTER DATABASE "{{ .database }}" OWNER TO "{{ .user }}";
 {{ end }}
 
+{{/*
+Not empty if syncMode may be "off" only because that is the default of the chart 1.8.0. "helm upgrade --reuse-values"
+hands on that chart's defaults for ever, also to a dependency, and a template cannot tell them from the user's values.
+Two other defaults give them away: they are "" there, and null in values.yaml.
+*/}}
+{{- define "pg-replica.inheritsOff" -}}
+{{- if and (eq (toString .Values.syncMode) "off") (has "" (list .Values.restore.time .Values.service.loadBalancerClass)) -}}
+true
+{{- end -}}
+{{- end }}
+
+{{/* The mode that the user has chosen, if any. YAML reads an unquoted off as false, which is no chart's default. */}}
+{{- define "pg-replica.syncMode" -}}
+{{- if not (include "pg-replica.inheritsOff" .) }}{{ toString .Values.syncMode | replace "false" "off" }}{{ end -}}
+{{- end }}
+
 {{/* The server's settings, as JSON. */}}
 {{- define "pg-replica.settings" -}}
 {{- $all := dict "pg_replica.http_listen" "*:8008" -}}
-{{- /* YAML reads an unquoted "off" as false. */ -}}
-{{- if ne (.Values.syncMode | default "off") "off" }}{{ $_ := set $all "pg_replica.sync_mode" .Values.syncMode }}{{ end -}}
+{{- with include "pg-replica.syncMode" . }}{{ $_ := set $all "pg_replica.sync_mode" . }}{{ end -}}
 {{- if include "pg-replica.hba" . }}{{ $_ := set $all "hba_file" "/etc/pg_replica-config/pg_hba.conf" }}{{ end -}}
 {{- if .Values.tls.existingSecret -}}
 {{- $_ := set $all "ssl" "on" -}}

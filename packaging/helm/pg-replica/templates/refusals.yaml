@@ -29,6 +29,9 @@
 {{- fail (printf "settings: remove %s, and use the value %s" $setting (get $instead (lower $setting))) -}}
 {{- else if has (lower $setting) $fixed -}}
 {{- fail (printf "settings: remove %s, which the chart sets itself" $setting) -}}
+{{- else if and (eq (lower $setting) "synchronous_standby_names") (ne (include "pg-replica.syncMode" $) "off") -}}
+{{- fail (printf "settings: remove %s, because the cluster chooses its synchronous standbys. %s" $setting
+    "To keep yours, turn that off with --set syncMode=false. A failover can then lose commits") -}}
 {{- end -}}
 {{- end -}}
 

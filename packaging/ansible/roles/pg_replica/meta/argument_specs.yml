@@ -25,7 +25,9 @@ argument_specs:
         type: list
         elements: str
       pg_replica_sync_mode:
-        description: The value of pg_replica.sync_mode. YAML reads a bare "off" as false, which works too.
+        description: >-
+          The value of pg_replica.sync_mode. By default the role sets none, and replication is synchronous. YAML reads
+          a bare "off" as false, which works too.
         type: raw
       pg_replica_settings:
         description: Shared settings, applied in this order. The value null removes one.

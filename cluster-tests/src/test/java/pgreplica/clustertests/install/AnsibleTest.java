@@ -30,7 +30,7 @@ class AnsibleTest extends OnAnsibleHosts {
         dataIsReplacedOnlyOnRequest();
         assertThat(states()).isEqualTo("db1 primary, db2 streaming, db3 streaming");
         assertThat(onAll("show work_mem")).containsOnly("16MB");
-        assertThat(onAll("show pg_replica.sync_mode")).containsOnly("quorum");
+        awaitMode(control, "quorum");
         asRoot(control, "systemctl reload postgresql");
         startWrites();
 
@@ -52,7 +52,6 @@ class AnsibleTest extends OnAnsibleHosts {
         var former = System.getenv("PGREPLICA_FORMER");
         if (former != null) offerVersion(1, former);
         edit("    db3:\n", printedYaml(1) + "      pg_replica_node_settings: {pg_replica.zone: office}\n");
-        edit("sync_mode: quorum", "sync_mode: off");
         addSetting("pg_replica.election_timeout: 3s");
         append(machines.getFirst(), "pg_hba.conf", List.of("host all reports all scram-sha-256"));
         assertThat(fails(playbook + " -e pg_replica_restart=false")).contains("do not let the same clients in");
@@ -72,6 +71,11 @@ class AnsibleTest extends OnAnsibleHosts {
         assertThat(sql(machines.get(1), "select 'pg_replica-' || version from pg_replica.members() union"
                 + " select 'pg_replica-' || extversion from pg_extension where extname = 'pg_replica'"))
                 .isEqualTo(release);
+        awaitMode(machines.get(1), "quorum_available");
+
+        edit("  vars:\n", "  vars:\n    pg_replica_sync_mode: off\n");
+        succeeds(playbook);
+        assertThat(sql(machines.get(1), "select sync_mode from pg_replica.status()")).isEqualTo("off");
         anotherRunChangesNothing();
     }
 
@@ -96,6 +100,14 @@ class AnsibleTest extends OnAnsibleHosts {
         assertThat(states()).contains("db1 streaming", "db_5 ");
         assertThat(onAll("table precious")).hasSize(5).containsOnly("1");
         assertThat(onAll("show max_connections")).containsOnly("50");
+    }
+
+    /** Commits wait for a standby, in this mode. */
+    private void awaitMode(Machine node, String mode) {
+        Await.condition("the mode is " + mode, LIMIT,
+                () -> sql(node, "select sync_mode, left(sync_state, 5) from pg_replica.status()")
+                        .equals(mode + "|ANY 1"),
+                this::logs);
     }
 
     private void dataIsReplacedOnlyOnRequest() throws IOException {
