@@ -133,7 +133,7 @@ public final class Primary {
                     : Quorum.isStrict(turn) ? "pg_replica.sync_mode is quorum, and no quorum of standbys streams yet"
                             : "a majority has not recorded yet that this node alone has the next commits";
             case REPLACED -> FollowedCluster.replacedBy(turn).get();
-            // packaging/kubernetes/label, also that of former releases, looks for "handing over" in the HTTP answer.
+            // packaging/kubernetes/label looks for "handing over" in the HTTP answer.
             case HANDS_OVER -> "the primary is handing over to " + turn.handover().get().target() + " in a switchover";
             case SHUTS_DOWN -> "the server shuts down";
             case EARLIER_LEASE -> "the former primary's lease has not expired yet";
