@@ -121,8 +121,7 @@ final class OperatorCommands {
                 Requests.answer(turn, key, false, doesNotLead(turn).get());
                 continue;
             }
-            long patience = turn.settings.electionTimeoutMillis() * patience(turn, request.asked());
-            boolean waited = turn.now - request.sinceMillis() >= patience;
+            boolean waited = turn.now - request.sinceMillis() >= patienceMillis(turn, request.asked());
             var next = turn.raft.isLeader() ? begun(turn, key, request) : passedOn(turn, request);
             if (next.refusal().isPresent() && waited) Requests.answer(turn, key, false, next.refusal().get());
             else Requests.keep(turn, key, next);
@@ -130,12 +129,15 @@ final class OperatorCommands {
     }
 
     /**
-     * For how many election timeouts a request is tried. The host looks at the other cluster only once a second, and
-     * that cluster's servers may just be restarting. After a handover they do.
+     * For how long a request is tried. The host looks at the other cluster only once a second, and that cluster's
+     * servers may just be restarting. After a handover they do, whatever the election timeout is.
      */
-    private static long patience(Turn turn, Request asked) {
-        if (asked instanceof Request.PromoteCluster promote) return SiteChange.awaitsHandover(turn, promote) ? 7 : 4;
-        return asked instanceof Request.FollowCluster ? 4 : 1;
+    private static long patienceMillis(Turn turn, Request asked) {
+        long timeout = turn.settings.electionTimeoutMillis();
+        if (asked instanceof Request.PromoteCluster promote && SiteChange.awaitsHandover(turn, promote))
+            return Math.max(4 * timeout, 7 * Math.min(timeout, 1000));
+        return asked instanceof Request.PromoteCluster || asked instanceof Request.FollowCluster ? 4 * timeout
+                : timeout;
     }
 
     /** The request as it stands after a try to begin it. */
