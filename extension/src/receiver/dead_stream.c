@@ -18,32 +18,38 @@
 
 #define PING_EVERY_MS 1000
 
-/* A standby status update: 'r', three positions, the time, and whether the sender is to reply. */
-#define STATUS_SIZE (1 + 4 * 8 + 1)
+static char last_status[PGR_STATUS_SIZE];
+static int64 last_ping_ms = 0;
 
 static bool
 is_ping_due(void)
 {
-	static int64 last_ms = 0;
-
-	if (pgr_now_ms() - last_ms < PING_EVERY_MS)
-		return false;
-	last_ms = pgr_now_ms();
-	return true;
+	return pgr_now_ms() - last_ping_ms >= PING_EVERY_MS;
 }
 
 const char *
 pgr_dead_stream_ping(const char *message, int length)
 {
-	static char ping[STATUS_SIZE];
+	static char ping[PGR_STATUS_SIZE];
 
-	if (length != STATUS_SIZE || message[0] != 'r' || !is_ping_due())
+	if (length != PGR_STATUS_SIZE || message[0] != 'r')
 		return message;
-	memcpy(ping, message, STATUS_SIZE);
-	ping[STATUS_SIZE - 1] = 1;
+	memmove(last_status, message, PGR_STATUS_SIZE);
+	if (!is_ping_due())
+		return message;
+	last_ping_ms = pgr_now_ms();
+	memcpy(ping, message, PGR_STATUS_SIZE);
+	ping[PGR_STATUS_SIZE - 1] = 1;
 	if (pg_atomic_read_u64(&pgr_gate->pinged_ms) == 0)
 		pg_atomic_write_u64(&pgr_gate->pinged_ms, pgr_now_ms());
 	return ping;
+}
+
+/* Since 19, a WAL receiver that is asked for a reply sends none unless a position has moved. */
+const char *
+pgr_dead_stream_status_to_repeat(void)
+{
+	return PG_VERSION_NUM >= 190000 && last_status[0] != '\0' && is_ping_due() ? last_status : NULL;
 }
 
 void
@@ -66,6 +72,9 @@ bool
 pgr_dead_stream_look(void)
 {
 	if (pg_atomic_read_u64(&pgr_gate->pinged_ms) == 0 && is_ping_due())
+	{
+		last_ping_ms = pgr_now_ms();
 		WalRcvForceReply();
+	}
 	return pgr_is_other_cluster(pgr_gate->upstream.node) && pgr_dead_stream_is_silent() && pgr_other_is_silent();
 }

@@ -5,8 +5,14 @@
 #ifndef PGR_DEAD_STREAM_H
 #define PGR_DEAD_STREAM_H
 
+/* A standby status update: 'r', three positions, the time, and whether the sender is to reply. */
+#define PGR_STATUS_SIZE (1 + 4 * 8 + 1)
+
 /* In the WAL receiver, with a message for its upstream: returns it, or a copy that asks for an answer. */
 extern const char *pgr_dead_stream_ping(const char *message, int length);
+
+/* In the WAL receiver, when nothing has come: the status update that it is to send again as a ping, or NULL. */
+extern const char *pgr_dead_stream_status_to_repeat(void);
 
 /* In the WAL receiver: a stream has begun, or something has come over it. */
 extern void pgr_dead_stream_heard(void);

@@ -483,10 +483,35 @@ gate_endstreaming(WalReceiverConn *conn, TimeLineID *next_tli)
 	(original.walrcv_endstreaming)(conn, next_tli);
 }
 
+/*
+ * The node worker raises the epoch and then looks at sender_pid; here sender_pid is
+ * set first and the epoch looked at afterwards.  With a full barrier in both, one of
+ * them sees the other.
+ */
+static void
+gate_send(WalReceiverConn *conn, const char *buffer, int nbytes)
+{
+	if (!PgrAmWalReceiver())
+	{
+		(original.walrcv_send)(conn, buffer, nbytes);
+		return;
+	}
+	leave_if_past_fork();
+	buffer = pgr_dead_stream_ping(buffer, nbytes);
+	pg_atomic_exchange_u32(&pgr_gate->sender_pid, MyProcPid);
+	pg_memory_barrier();
+	if (was_closed())
+		pg_atomic_exchange_u32(&pgr_gate->sender_pid, 0);
+	leave_if_closed();
+	(original.walrcv_send)(conn, buffer, nbytes);
+	pg_atomic_exchange_u32(&pgr_gate->sender_pid, 0);
+}
+
 static int
 gate_receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 {
 	volatile int length = 0;
+	const char *status;
 
 	if (!PgrAmWalReceiver())
 		return (original.walrcv_receive)(conn, buffer, wait_fd);
@@ -510,31 +535,9 @@ gate_receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 	PG_END_TRY();
 	if (length > 0)
 		pgr_dead_stream_heard();
+	else if (length == 0 && (status = pgr_dead_stream_status_to_repeat()) != NULL)
+		gate_send(conn, status, PGR_STATUS_SIZE);
 	return length;
-}
-
-/*
- * The node worker raises the epoch and then looks at sender_pid; here sender_pid is
- * set first and the epoch looked at afterwards.  With a full barrier in both, one of
- * them sees the other.
- */
-static void
-gate_send(WalReceiverConn *conn, const char *buffer, int nbytes)
-{
-	if (!PgrAmWalReceiver())
-	{
-		(original.walrcv_send)(conn, buffer, nbytes);
-		return;
-	}
-	leave_if_past_fork();
-	buffer = pgr_dead_stream_ping(buffer, nbytes);
-	pg_atomic_exchange_u32(&pgr_gate->sender_pid, MyProcPid);
-	pg_memory_barrier();
-	if (was_closed())
-		pg_atomic_exchange_u32(&pgr_gate->sender_pid, 0);
-	leave_if_closed();
-	(original.walrcv_send)(conn, buffer, nbytes);
-	pg_atomic_exchange_u32(&pgr_gate->sender_pid, 0);
 }
 
 void

@@ -125,7 +125,8 @@ class SiteVerdictsTest {
     @Tag("turn")
     void aSilentSiteIsTakenOverWithoutAllowLoss() throws IOException {
         try (var first = Cluster.of(3).start();
-                var second = Sites.found(Cluster.of(1).set("wal_receiver_timeout", "1h"))) {
+                var second = Sites.found(Cluster.of(1).set("wal_receiver_timeout", "1h")
+                        .set("wal_receiver_status_interval", "1h"))) {
             var follower = follow(second, first);
             first.nodes().forEach(Node::freeze);
             Await.condition("the second site is promoted", Cluster.PRIMARY_LIMIT, () -> {
