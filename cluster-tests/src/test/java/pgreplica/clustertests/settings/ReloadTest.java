@@ -26,7 +26,7 @@ class ReloadTest {
             "pg_replica.clone_max_rate", "100MB", "pg_replica.crash_restart_grace", "4s",
             "pg_replica.health_check_grace",
             "9s", "pg_replica.allow_other_replication", "off", "pg_replica.sync_standbys", "1",
-            "pg_replica.expected_differences", "pg_replica.http_listen");
+            "pg_replica.expected_differences", "pg_replica.http_listen, pg_replica.sync_mode");
 
     @Test
     @Guards(P11)
