@@ -12,6 +12,8 @@ import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 import pgreplica.clustertests.support.FaultyDisk;
 import pgreplica.clustertests.support.Guards;
@@ -44,11 +46,13 @@ class BlockedLogTest {
         }
     }
 
-    @Test
+    /** Its WAL receiver hangs, too. So synchronous commits, and a promotion for them, have to wait for the log. */
+    @ParameterizedTest
+    @ValueSource(strings = {"auto", "off"})
     @Guards({P11, P13})
     @Tag("turn")
-    void aStandbyWhoseLogIsBlockedVotesAndLogsLater() {
-        try (var cluster = Cluster.of(3).set("logging_collector", "on").start()) {
+    void aStandbyWhoseLogIsBlockedVotesAndLogsLater(String mode) {
+        try (var cluster = Cluster.of(3).syncMode(mode).set("logging_collector", "on").start()) {
             var former = cluster.awaitWhole().awaitPrimary();
             var blocked = cluster.others(former).getFirst();
             var other = cluster.others(former).getLast();
@@ -59,12 +63,13 @@ class BlockedLogTest {
                     .single()).isEqualTo("blocked");
 
             former.kill();
-            // Its commits need the blocked standby, whose WAL receiver logs before it streams.
-            Await.condition(other + " is promoted", Cluster.PRIMARY_LIMIT,
-                    () -> other.sql("select pg_is_in_recovery()").single().equals("f"), other::describe);
+            Await.condition(other + " is elected", Cluster.PRIMARY_LIMIT,
+                    () -> other.name().equals(other.sql("select leader from pg_replica.status()").single()),
+                    other::describe);
+            if (mode.equals("off"))
+                Await.condition(other + " takes writes", Cluster.PRIMARY_LIMIT, other::isWritable, other::describe);
             blocked.thaw();
-            blocked.awaitStreaming(LIMIT);
-            assertThat(cluster.awaitPrimary()).isEqualTo(other);
+            cluster.awaitPrimaryOtherThan(former).sql("create table written ()");
             var search = List.of("grep", "-rq", "took this message", blocked.files().data().resolve("log").toString());
             Await.condition("what was kept is logged", Cluster.PRIMARY_LIMIT, () -> Exec.attempt(search).ok(),
                     blocked::describe);

@@ -51,7 +51,9 @@ class FarApartTest {
         try (var cluster = Cluster.of(3).set("pg_replica.election_timeout", "6s").create();
                 var links = new Links(cluster)) {
             var first = startFarApart(cluster, links, Duration.ofMillis(700));
-            var writer = cluster.startWriter().awaitRows(50);
+            // Each commit takes a round trip.
+            var writer = cluster.startWriter(Writer.Options.following(cluster.nodes()).connections(8)
+                    .statementLimit(Duration.ofSeconds(10))).awaitRows(50);
             awaitCalm(cluster, first, Duration.ofSeconds(10));
             handOver(cluster, first, writer);
             writer.awaitRows(20).stop();
