@@ -2,6 +2,7 @@ package pgreplica.clustertests.failover;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
@@ -129,7 +130,7 @@ class FailedProbesTest {
     @Guards(P11)
     @Tag("long")
     void afterAStopOfAllNodesOnlyACommitKeepsAnUnreachablePrimary(boolean commitsAlone) {
-        try (var cluster = Cluster.of(3).set("autovacuum", "off").set("archive_mode", "on")
+        try (var cluster = Cluster.of(3).syncMode("off").set("autovacuum", "off").set("archive_mode", "on")
                 .set("archive_command", "true").start()) {
             var deaf = cluster.awaitPrimary();
             var heir = cluster.others(deaf).getFirst();
@@ -152,6 +153,32 @@ class FailedProbesTest {
                 cluster.awaitPrimaryOtherThan(deaf).sql("insert into kept default values");
                 deaf.awaitStreaming(LIMIT);
             }
+        }
+    }
+
+    /** Until the second standby runs, the primary's further WAL may hold commits that only that one has confirmed. */
+    @Test
+    @Guards({P3, P11})
+    @Tag("long")
+    void anUnreachablePrimaryIsReplacedOnceAllSynchronousStandbysRun() {
+        try (var cluster = Cluster.of(3).start()) {
+            var deaf = cluster.awaitPrimary();
+            var early = cluster.others(deaf).getFirst();
+            var late = cluster.others(deaf).getLast();
+            early.stop();
+            deaf.sql("create table kept ()");
+            late.stop();
+            deaf.stop();
+            deaf.reconfigure(Map.of("listen_addresses", ""));
+            long mark = deaf.logMark();
+            deaf.start();
+            early.start();
+            deaf.awaitLog("rule 28", mark, LIMIT);
+            late.start();
+
+            Await.condition(late + " takes writes", LIMIT, late::isWritable, cluster::describe);
+            late.sql("insert into kept default values");
+            cluster.awaitWhole();
         }
     }
 

@@ -31,7 +31,7 @@ import pgreplica.harness.run.Account;
 import pgreplica.harness.run.ProcessTable;
 import pgreplica.harness.wire.Session;
 
-/** The core breaks, as compiled Java can: the worker leaves and starts anew, and nobody else notices. */
+/** The core breaks, as compiled Java can: the worker leaves and starts anew, which costs only the lease. */
 @Tag("cluster")
 class BrokenCoreTest {
     /** A signal is the way of most deaths. */
@@ -77,8 +77,9 @@ class BrokenCoreTest {
             long mark = node.logMark();
             node.breakCore(way);
             node.awaitLog("pg_replica node worker leaves: ", mark, LIMIT);
-            assertThat(session.query("select 1", LIMIT).single()).as("a session of " + node + " after " + way)
-                    .isEqualTo("1");
+            // A primary loses its lease with its worker, and may refuse a SELECT then.
+            assertThat(session.query("show port", LIMIT).single()).as("a session of " + node + " after " + way)
+                    .isEqualTo(String.valueOf(node.spec().port()));
             Await.condition(node + " has another worker after " + way, LIMIT,
                     () -> node.worker().filter(another -> another != worker).isPresent(), node::describe);
             assertThat(node.logSince(mark)).contains(words)
