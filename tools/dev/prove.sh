@@ -63,18 +63,13 @@ report_of_prove() {
 # Runs the stages of the function $2... for at most $1 seconds, or all of them if that is 0. The next run begins with
 # the stage that was stopped, or behind it if it had all the time.
 run_within() {
-    local first ended make
+    local first ended
     mkdir -p "$BUILD/prove"
     LOGS=$(mktemp -d "$BUILD/prove/$(date +%F).XXX")
     LISTING=plain plan_stages "${@:2}"
     first=$(($(cat "$BUILD/prove/next" 2>/dev/null || echo 0) % ${#STAGES[@]}))
     plan_stages stages_in_turn "${STAGES[@]:first}" "${STAGES[@]:0:first}"
-    # timeout has a process group of its own, and passes a signal on to all of it.
-    timeout "$1" "${MAKE_STAGES[@]}" "$LOGS/Makefile" --ignore-errors </dev/null &
-    make=$!
-    trap 'kill "$make"' INT TERM HUP
-    wait "$make" || wait "$make" 2>/dev/null || true
-    trap - INT TERM HUP
+    make_stages "$1" --ignore-errors || true
     ended=$(find "$LOGS" -maxdepth 1 -name '*.passed' -o -name '*.failed' | wc -l)
     echo $((ended == ${#STAGES[@]} ? 0 : first + (ended > 0 ? ended : 1))) >"$BUILD/prove/next"
     report_of_prove

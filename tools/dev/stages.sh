@@ -33,6 +33,7 @@ stage() {
     [[ $* =~ $ONLY ]] || return 0
     STAGES+=("$*")
     files=$(files_of "$@")
+    ! grep -qxF "all: $files.ended" "$LOGS/Makefile" || die "the stage \"$*\" has the files of an earlier one: $files"
     printf -v recipe ' %q' nice -n "${NICE:-0}" env ${WITH:+"$WITH"} tools/run-stage "$files" "$@"
     printf 'all: %s\n%s: | %s\n\t%s\n' "$files.ended" "$files.ended" "$AFTER" "${recipe//\$/\$\$}" >>"$LOGS/Makefile"
     AFTER=$files.ended
@@ -64,8 +65,19 @@ plan_stages() {
     export STAGES_MAKEFLAGS=${MAKEFLAGS:-} STAGES_PROGRESS=$PROGRESS_SECONDS STAGES_BEGAN=$(($(date +%s) - SECONDS))
 }
 
-# Without a limit of jobs make has no job server. No stage begins after a failure, unless --ignore-errors follows.
-MAKE_STAGES=(env -u MAKEFLAGS -u MAKELEVEL make --silent --no-builtin-rules --jobs --file)
+# Runs the planned stages for at most $1 seconds, or all of them if that is 0. No stage begins after a failure, unless
+# --ignore-errors follows. Without a limit of jobs make has no job server.
+make_stages() {
+    local make status=0
+    # timeout has a process group of its own, and passes a signal on to all of it.
+    timeout "$1" env -u MAKEFLAGS -u MAKELEVEL make --silent --no-builtin-rules --jobs --file "$LOGS/Makefile" "${@:2}" \
+        </dev/null &
+    make=$!
+    trap 'kill "$make"' INT TERM HUP
+    wait "$make" || wait "$make" 2>/dev/null || status=$?
+    trap - INT TERM HUP
+    return "$status"
+}
 
 # Lists the stages of the function $@, and then runs them. The last line counts the tests.
 run_stages() {
@@ -74,7 +86,7 @@ run_stages() {
     plan_stages "$@"
     echo "These stages run, some side by side. What they print is kept in ${LOGS#"$ROOT/"}."
     for command in "${STAGES[@]}"; do echo "    $(command_of "$command")"; done
-    "${MAKE_STAGES[@]}" "$LOGS/Makefile" </dev/null || failed=1
+    make_stages 0 || failed=1
     for command in "${STAGES[@]}"; do
         [ -e "$(files_of "$command").failed" ] || continue
         failed=1
@@ -94,7 +106,7 @@ run_remembered() {
     LOGS+=/$(git rev-parse --short=12 'HEAD^{tree}')
     plan_stages "${@:2}"
     [ ${#STAGES[@]} != 0 ] || die "no stage matches \"$ONLY\". The stages are:$(printf '\n    %s' "${ALL_STAGES[@]}")"
-    "${MAKE_STAGES[@]}" "$LOGS/Makefile" --ignore-errors </dev/null
+    make_stages 0 --ignore-errors
     printf '\nThis run took %d s. The results are in %s.\n' "$SECONDS" "${LOGS#"$ROOT/"}"
     for command in "${STAGES[@]}"; do
         files=$(files_of "$command")

@@ -105,6 +105,7 @@ extern int pgr_fence_refusal;
 extern void pgr_fence_require(void);
 extern void pgr_fence_require_second_phase(void);
 extern void pgr_fence_require_answer(void);
+extern void pgr_fence_await_election(int64 age_ms);
 
 /* The client is told, or has been, whether this server is the primary. */
 extern void pgr_fence_note_role(void);

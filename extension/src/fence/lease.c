@@ -224,6 +224,28 @@ wait_for_first_opening(void)
 	SetLatch(MyLatch);
 }
 
+/*
+ * pgr_fence_await_election
+ *		After a stall of the other nodes this one is often elected again, and a dump would have lost its work for
+ *		nothing.  So a transaction waits for as long as it has run, which keeps the short ones from waiting.
+ */
+void
+pgr_fence_await_election(int64 age_ms)
+{
+	int64 ran_out_ms = (int64) pg_atomic_read_u64(&pgr_fence->deadline) / 1000000;
+	int64 until = (ran_out_ms != 0 ? ran_out_ms : pgr_now_ms()) + Min(age_ms, (int64) pgr_election_timeout * 10);
+
+	for (;;)
+	{
+		pgr_sleepers_expect(PGR_NEWS_OF_LEASE);
+		if (pgr_fence_is_open() || pg_atomic_read_u32(&pgr_fence->handed_over) != 0 || pgr_now_ms() >= until)
+			break;
+		pgr_sleepers_sleep(until - pgr_now_ms(), WaitEventExtensionNew("PgReplicaLeaseRenewal"));
+		CHECK_FOR_INTERRUPTS();
+	}
+	SetLatch(MyLatch);
+}
+
 bool
 pgr_fence_reopens(void)
 {

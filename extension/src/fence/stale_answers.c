@@ -11,11 +11,13 @@
 #include "base/compat.h"
 
 #include "access/transam.h"
+#include "access/xact.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "tcop/tcopprot.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
+#include "utils/timestamp.h"
 
 #include "base/hot.h"
 #include "fence/drain.h"
@@ -39,9 +41,12 @@ static bool transaction_is_about_data PGR_HOT_DATA = false;
 static PGR_HOT void
 require_lease(void)
 {
-	if (pgr_fence_known_as_primary && (statement.about_data || !statement.about_node) && !pgr_fence_is_open() &&
-		whereToSendOutput == DestRemote)
-		pgr_drain_require_answer();
+	if (!pgr_fence_known_as_primary || (statement.about_node && !statement.about_data) || pgr_fence_is_open() ||
+		whereToSendOutput != DestRemote)
+		return;
+	if (transaction_is_about_data && !pgr_drain_is_set())
+		pgr_fence_await_election((GetCurrentTimestamp() - GetCurrentTransactionStartTimestamp()) / 1000);
+	pgr_drain_require_answer();
 }
 
 /* The look here spares the work, and stops a function that would pass on what it reads in another way. */
@@ -93,7 +98,11 @@ pgr_stale_note_function(Oid function)
 {
 	if (!pgr_fence_known_as_primary)
 		return;
-	if (pgr_fence_function_asks_for_data(function))
+	/* This one tells nothing.  asyncpg's pool calls it after a commit, and would give its error as that of the commit.
+	 */
+	if (function == F_PG_ADVISORY_UNLOCK_ALL)
+		statement.about_node = true;
+	else if (pgr_fence_function_asks_for_data(function))
 		note_data();
 	else if (function == F_PG_RELOAD_CONF ||
 			 (function >= FirstNormalObjectId && !statement.about_data && is_our_function(function)))

@@ -24,6 +24,13 @@
 - name: Restart the nodes one by one
   when: __pg_replica_may_restart and __pg_replica_needs_restart
   block:
+    - name: Refuse a rolling restart from a release before 1.8.0, which needs all nodes stopped (upgrades.md)
+      community.postgresql.postgresql_query:
+        query: SELECT node, version FROM pg_replica.members() WHERE version ~ '^1[.][0-7][.]'
+      register: __pg_replica_too_old
+      failed_when: __pg_replica_too_old is failed or __pg_replica_too_old.rowcount > 0
+      when: __pg_replica_state.state == 'primary'
+
     - name: Call restart()
       community.postgresql.postgresql_query:
         query: SELECT pg_replica.restart(all_servers => %(all)s)

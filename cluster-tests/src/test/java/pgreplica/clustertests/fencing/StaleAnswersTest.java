@@ -74,7 +74,8 @@ class StaleAnswersTest {
     private static final String[] ABOUT_THE_NODE = {"select * from pg_replica.status()", "table pg_replica.overview",
             "select role_of_node()", "table pg_stat_replication", "select count(*) from pg_stat_user_tables",
             "table pg_statio_user_tables", "show transaction_read_only", "set jit = off", "begin",
-            "select * from pg_replica.members()", "commit", "alter system reset jit", "discard all"};
+            "select * from pg_replica.members()", "commit", "alter system reset jit", "discard all",
+            "select pg_advisory_unlock_all(); close all; unlisten *; reset all"};
 
     /** Nothing of pg_replica runs on the former primary, so each session has to find out by itself. */
     @Test
@@ -117,6 +118,28 @@ class StaleAnswersTest {
             assertThat(former.sql("app", "table account").single()).as("in a new session").isEqualTo("100");
         } finally {
             for (var session : opened) session.close();
+        }
+    }
+
+    /** The primary steps down, and is elected again. */
+    @Test
+    @Guards(P18)
+    @Tag("turn")
+    void aLongTransactionOutlastsAStallOfTheOtherNodes() throws Exception {
+        try (var cluster = Cluster.of(3).start();
+                var dump = Session.open(cluster.awaitPrimary().application(), LIMIT)) {
+            var primary = cluster.awaitPrimary();
+            primary.sql("app", OBJECTS);
+            dump.query("begin isolation level repeatable read; select pg_sleep(10) from account", LIMIT);
+            long mark = primary.logMark();
+            cluster.others(primary).forEach(Node::freeze);
+            primary.awaitLog("writes are refused here", mark, LIMIT);
+            var read = CompletableFuture.supplyAsync(() -> refusal(dump, "table account"));
+            Await.condition("the read waits, or has ended", LIMIT, () -> read.isDone() || !primary
+                    .sql("select from pg_stat_activity where state = 'active' and query = 'table account'").values()
+                    .isEmpty(), primary::describe);
+            cluster.others(primary).forEach(Node::thaw);
+            assertThat(read.join()).isEqualTo("answered: [[100]]");
         }
     }
 
