@@ -89,6 +89,16 @@ BEGIN
     -- READ WRITE, so that a shared default_transaction_read_only can be taken back.
     SET TRANSACTION ISOLATION LEVEL READ COMMITTED, READ WRITE;
     SET LOCAL search_path = pg_catalog, pg_temp;
+    IF name = 'pg_replica.sync_mode' THEN
+        BEGIN
+            SET LOCAL lock_timeout = '10s';
+            LOCK pg_user_mapping IN SHARE UPDATE EXCLUSIVE MODE;
+        EXCEPTION WHEN lock_not_available THEN
+            RAISE lock_not_available USING MESSAGE = 'an earlier set() has not ended; its commit may wait for standbys',
+                HINT = 'Use ALTER SYSTEM here to set pg_replica.share_settings = off and then pg_replica.sync_mode, '
+                    'and reload after each.';
+        END;
+    END IF;
     LOCK pg_user_mapping IN SHARE UPDATE EXCLUSIVE MODE;
     -- With an empty mapping behind the same view, the nodes would remove every line that came from that view.
     IF EXISTS (SELECT FROM pg_foreign_server f JOIN pg_depend ON (classid, objid, deptype) = (f.tableoid, f.oid, 'e')

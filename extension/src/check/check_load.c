@@ -92,7 +92,8 @@ report_waiting_commits(PgrReport *to)
 					pgr_sync_mode == PGR_SYNC_OFF
 						? psprintf("Start that standby, or remove synchronous_standby_names from %s and reload.",
 								   pgr_setting_source("synchronous_standby_names"))
-						: "pg_replica.members() says why the standbys do not stream.");
+						: "pg_replica.members() says why the standbys do not stream. To go on without them: "
+						  "CALL pg_replica.set('pg_replica.sync_mode', 'quorum_available').");
 }
 
 static int

@@ -13,18 +13,23 @@
 
 #include "base/compat.h"
 
+#include "access/htup_details.h"
 #include "access/xlog.h"
+#include "catalog/pg_authid.h"
 #include "libpq/auth.h"
 #include "postmaster/postmaster.h"
 #include "replication/walsender.h"
 #include "replication/walsender_private.h"
 #include "utils/guc.h"
+#include "utils/syscache.h"
 
 #include "base/shared_text.h"
 #include "fence/fence.h"
 #include "fence/listed_files.h"
 #include "fence/sync_readers.h"
+#include "remote/query.h"
 #include "state/node_table.h"
+#include "state/published_tables.h"
 
 #define REWIND_NAME "pg_replica_rewind"
 #define CLONE_NAME "pg_replica_clone"
@@ -145,17 +150,34 @@ refuse_subscriber(const char *name)
 					errdetail("The cluster has not confirmed what this node holds.")));
 }
 
+/* Postgres looks at the role only after this hook.  A trial login must not take our refusal for the only obstacle. */
+static void
+require_rights_of(const char *user)
+{
+	HeapTuple tuple = SearchSysCache1(AUTHNAME, CStringGetDatum(user));
+	Form_pg_authid role = HeapTupleIsValid(tuple) ? (Form_pg_authid) GETSTRUCT(tuple) : NULL;
+
+	if (role == NULL || !role->rolcanlogin || !(role->rolreplication || role->rolsuper))
+		ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
+						errmsg("role \"%s\" is not permitted to log in for replication", user)));
+	ReleaseSysCache(tuple);
+}
+
 static void
 refuse(const char *name)
 {
 	char why[PGR_REASON_SIZE];
+	char cluster[PGR_REFUSER_SIZE];
 
 	pgr_fence_reason(why, sizeof(why));
-	ereport(FATAL, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-					errmsg("pg_replica node \"%s\" does not admit replication connection \"%s\"", pgr_node_name, name),
-					pgr_fence_is_open() ? errdetail("The cluster has not admitted this name to this node's timeline.")
-										: errdetail("This node is not serving as the primary: %s.", why),
-					errhint("pg_replica.members() shows the primary and what each node waits for.")));
+	pgr_table_cluster_id(cluster, sizeof(cluster));
+	ereport(FATAL,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("pg_replica node \"%s\" does not admit replication connection \"%s\"", pgr_node_name, name),
+			 pgr_fence_is_open() ? errdetail("The cluster has not admitted this name to this node's timeline.")
+								 : errdetail("This node is not serving as the primary: %s.", why),
+			 errhint("pg_replica.members() shows the primary and what each node waits for. " PGR_REFUSER "\"%s\".",
+					 cluster)));
 }
 
 /*
@@ -214,6 +236,7 @@ authentication(Port *port, int status)
 		/* The other nodes' trial logins to a standby expect this refusal, and a real clone logs it on its own node. */
 		if (nodes_role && strcmp(name, CLONE_NAME) == 0 && RecoveryInProgress())
 			SetConfigOption("log_min_messages", "panic", PGC_SUSET, PGC_S_OVERRIDE);
+		require_rights_of(port->user_name);
 		refuse(name);
 	}
 	pgr_listed_files_begin(nodes_role && (strcmp(name, REWIND_NAME) == 0 || strcmp(name, CLONE_NAME) == 0));

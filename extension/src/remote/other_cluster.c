@@ -18,6 +18,7 @@
 #include "remote/other_servers.h"
 #include "remote/query.h"
 #include "state/node_table.h"
+#include "state/published_tables.h"
 #include "state/shared_memory.h"
 #include "state/wake.h"
 #include "wal/timeline_history.h"
@@ -385,6 +386,8 @@ look(PgrQuery *query, PgrOtherCluster *seen)
 	SpinLockRelease(&shared->mutex);
 	seen->reached = false;
 	patience_ends_ms = pgr_now_ms() + CONNECT_WITHIN_MS;
+	if (logs_in)
+		pgr_table_cluster_id(seen->standbys.own_cluster, sizeof(seen->standbys.own_cluster));
 	if (logs_in && !pgr_other_connect_to_primary(query, is_followed(), shared->has_own_primary, &seen->standbys))
 	{
 		seen->silent = query->outcome == PGR_OUTCOME_NO_ANSWER;

@@ -28,8 +28,9 @@ typedef struct PgrOtherStep
 /* What the servers of a cluster without a reachable primary say. */
 typedef struct PgrOtherStandbys
 {
-	bool still_stream; /* one of them streams, so a primary may run */
-	bool follow;	   /* at least half of the listed servers say that their cluster follows another one */
+	bool still_stream;	  /* one of them streams, so a primary may run */
+	bool follow;		  /* at least half of the listed servers say that their cluster follows another one */
+	char own_cluster[64]; /* given by the caller: servers with this cluster ID do not count for that */
 } PgrOtherStandbys;
 
 typedef struct PgrOtherCluster

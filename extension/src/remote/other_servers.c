@@ -149,15 +149,18 @@ pgr_other_connect(PgrQuery *query, const PgrOtherServer *server, const char *dbn
 	return connected;
 }
 
-/* A standby that does not stream says why.  It is counted in "following" if its cluster follows another one. */
+/*
+ * A standby that does not stream says why.  It is counted in "following" if its cluster follows another one.  A list
+ * for both sites, or a name that was moved, also leads to this cluster's own nodes, which say the same.
+ */
 static bool
-other_server_streams(const PgrQuery *patience, const PgrOtherServer *server, int *following)
+other_server_streams(const PgrQuery *patience, const PgrOtherServer *server, const char *own_cluster, int *following)
 {
 	PgrQuery query = {.is_over = patience->is_over};
 	bool admitted = pgr_other_connect(&query, server, NULL, ADMITTED_WHILE_STREAMING, false);
 
 	pgr_query_close(&query);
-	*following += !admitted && query.follows;
+	*following += !admitted && query.follows && strcmp(query.refuser, own_cluster) != 0;
 	return admitted;
 }
 
@@ -262,7 +265,7 @@ find_primary(PgrQuery *query, const Scout *scouts, bool has_own_primary, PgrOthe
 			snprintf(doubt, sizeof(doubt), "has a server at %s that %s", server.name, query->problem);
 		/* The standbys of a cluster that follows this one stream from the primary here. */
 		else if (!has_own_primary && query->outcome == PGR_OUTCOME_STANDBY &&
-				 other_server_streams(query, &server, &following))
+				 other_server_streams(query, &server, standbys->own_cluster, &following))
 		{
 			standbys->still_stream = true;
 			snprintf(doubt, sizeof(doubt),

@@ -91,6 +91,8 @@ refused(PgrQuery *query, const char *message, PgrHeard heard)
 	}
 	length = strcspn(text, "\n");
 	query->follows = strstr(text, FOLLOWS) != NULL;
+	if (strstr(text, PGR_REFUSER) != NULL)
+		(void) sscanf(strstr(text, PGR_REFUSER), PGR_REFUSER "\"%63[^\"]", query->refuser);
 	if (query->outcome != PGR_OUTCOME_REFUSED)
 		snprintf(query->problem, sizeof(query->problem), "cannot be used now: %.*s", length, text);
 	else if (strcmp(query->sqlstate, "28000") == 0 && follows_tls_error(message, text))

@@ -7,6 +7,7 @@
 #include "base/compat.h"
 
 #include "miscadmin.h"
+#include "utils/memutils.h"
 
 #include "base/bytes.h"
 #include "base/clock.h"
@@ -125,6 +126,19 @@ pgr_table_find(const char *name, PgrTable *table)
 			return true;
 	memset(table, 0, sizeof(*table));
 	return false;
+}
+
+void
+pgr_table_cluster_id(char *out, size_t size)
+{
+	MemoryContext scratch = AllocSetContextCreate(CurrentMemoryContext, "pg_replica status", ALLOCSET_SMALL_SIZES);
+	MemoryContext before = MemoryContextSwitchTo(scratch);
+	PgrTable status;
+	bool known = pgr_table_find("status", &status) && status.n_rows > 0;
+
+	strlcpy(out, known ? pgr_table_value(&status, 0, "cluster_id") : "", size);
+	MemoryContextSwitchTo(before);
+	MemoryContextDelete(scratch);
 }
 
 void

@@ -71,6 +71,27 @@ class DefaultModeTest {
     }
 
     @Test
+    void twoDataNodesGoOnAloneWhileAThirdOneIsCloned() {
+        create(3, 1);
+        cluster.member("n3").confirms = _ -> Lsn.ZERO;
+        cluster.run(12_000);
+        assertThat(standbysOfACommit()).isEqualTo(1);
+        stallAllStandbys();
+        cluster.run(9000);
+        assertThat(standbysOfACommit()).isZero();
+    }
+
+    @Test
+    void aServerThatDoesNotReloadIsNotSaidToGoOn() {
+        create(2, 1);
+        cluster.run(12_000);
+        cluster.member("n1").keepsSyncSetting = true;
+        stallAllStandbys();
+        cluster.run(9000);
+        assertThat(Quorum.state(turn("n1"))).isEqualTo("synchronous_standby_names has not taken effect yet");
+    }
+
+    @Test
     void aWitnessShowsThatThePrimaryIsAsynchronous() {
         create(2, 1);
         cluster.run(12_000);

@@ -1,6 +1,7 @@
 package pgreplica.clustertests.monitoring;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.harness.Await.LIMIT;
 
@@ -91,9 +92,15 @@ class OutageRecipesTest {
 
         n1.sql("call pg_replica.set('pg_replica.sync_mode', 'quorum')");
         var third = commitWithoutStandbys("third");
+        var earlier = CompletableFuture.runAsync(() -> n1.sql("postgres", "call pg_replica.set('jit', 'off')", LIMIT),
+                task -> Thread.ofVirtual().start(task));
+        awaitAnswer(n1, "select count(*) from pg_stat_activity where wait_event = 'SyncRep' and query ~ '^call'", "1");
+        assertThatThrownBy(() -> n1.sql("call pg_replica.set('pg_replica.sync_mode', 'quorum_available')"))
+                .hasMessageContaining("an earlier set() has not ended");
         follow(HANG, 3, n1);
         third.join();
         follow(REFUSED, 0, n1);
+        earlier.join();
         follow(HANG, 4, n1);
         awaitSynchronousStandbys();
         awaitAnswer(n1, "show pg_replica.sync_mode", "quorum");

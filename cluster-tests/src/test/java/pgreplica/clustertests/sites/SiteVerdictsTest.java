@@ -62,6 +62,25 @@ class SiteVerdictsTest {
         }
     }
 
+    /** The list names both sites. A restarted node also shows that readers do not need the first site. */
+    @Test
+    @Guards(P2)
+    void aClustersOwnNodesDoNotHandOverForTheOtherSite() throws IOException {
+        try (var first = Cluster.of(1).start(); var second = Sites.found(1)) {
+            var follower = follow(second, first);
+            var primary = first.awaitPrimary();
+            follower.sql(
+                    "alter system set pg_replica.other_cluster = '" + Sites.where(List.of(primary, follower)) + "'");
+            primary.kill();
+            follower.restart();
+            Await.condition("an ordinary role reads", LIMIT,
+                    () -> !follower.sql("app", "set role app; select count(*) from ledger").single().isEmpty(),
+                    follower::describe);
+            assertThatThrownBy(() -> follower.sql(PROMOTE)).hasMessageContaining("has not handed over");
+            assertThat(follower.isWritable()).isFalse();
+        }
+    }
+
     /** A standby cluster has the first site's version of the extension, and cannot update it. */
     @Test
     @Guards({P2, P11})

@@ -63,7 +63,9 @@ public final class Quorum {
         var mode = turn.settings.sync().mode();
         if (mode != SyncWish.Mode.AUTO) return mode;
         var nodes = nodes(turn);
-        int standbys = otherDataNodes(turn, nodes) - (turn.settings.witness() ? 1 : 0);
+        int standbys = otherDataNodes(turn, nodes);
+        // Beside a witness, a further data node counts once it has caught up: a failover must not wait for its clone.
+        if (turn.settings.witness() || standbys < nodes.size() - 1) standbys = turn.cluster.sync().members().size() - 1;
         boolean strict = turn.cluster.sync().waits() && standbys >= 2 * least(nodes);
         return strict ? SyncWish.Mode.QUORUM : SyncWish.Mode.QUORUM_AVAILABLE;
     }
@@ -104,14 +106,20 @@ public final class Quorum {
     public static Optional<String> shortfall(Turn turn) {
         int standbys = turn.cluster.sync().standbys();
         if (standbys >= wanted(turn) || !Primary.takesWritesHere(turn)) return Optional.empty();
-        return Optional.of(standbys == 0 ? "commits wait for no standby"
+        return Optional.of(standbys == 0 ? withoutStandbys(turn)
                 : "commits wait for only " + standbys + " of " + wanted(turn) + " standbys");
+    }
+
+    /** A server whose files have a mistake does not reload them, and so goes on waiting. */
+    private static String withoutStandbys(Turn turn) {
+        boolean waits = Primary.takesWritesHere(turn) && !isInForce(turn, turn.cluster.sync());
+        return waits ? "synchronous_standby_names has not taken effect yet" : "commits wait for no standby";
     }
 
     /** Says for {@code status()} which standbys commits wait for, and whether too few answer. */
     public static String state(Turn turn) {
         var sync = turn.cluster.sync();
-        if (!sync.waits()) return isOff(turn) ? "" : "commits wait for no standby";
+        if (!sync.waits()) return isOff(turn) ? "" : withoutStandbys(turn);
         var setting = setting(turn, sync);
         if (!turn.observed.isPrimary()) return setting;
         int answering = answering(turn, sync);

@@ -3,6 +3,7 @@ package pgreplica.node.server;
 import java.util.Optional;
 import pgreplica.base.Timeline;
 import pgreplica.instance.SyncReading;
+import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.message.Action;
@@ -59,7 +60,9 @@ public final class SyncSetting {
      * read from it when the cluster has confirmed what it holds (A2b, B19).
      */
     public static void allowReads(Turn turn) {
-        boolean follows = turn.gate.following().isAfter(Timeline.NONE) && !turn.leadership.hasBegunFetch();
+        // A cluster that follows another one is asynchronous, and keeps its readers when that one is lost.
+        boolean follows = turn.gate.following().isAfter(Timeline.NONE) && !turn.leadership.hasBegunFetch()
+                || FollowedCluster.isFollowed(turn) && OwnData.report(turn).isValid();
         boolean known = turn.observed.isPrimary() ? turn.syncAsked.reads() || Primary.takesWritesHere(turn)
                 : turn.observed.isStandby() && (turn.syncAsked.reads() || follows || isOnlyStandby(turn));
         // In a sync set of two, all that the standby has is on both members, so its promotion shows nothing unsafe.
