@@ -264,7 +264,7 @@ pgr_fence_note_role(void)
  * have been made for the primary is ended afterwards.  One that was made with a fenced server was told so, and stays.
  */
 static void
-refuse_unless_renewed(const char *verb, int sqlstate_at_the_end)
+refuse_unless_renewed(const char *refusal, int sqlstate_at_the_end)
 {
 	char why[PGR_REASON_SIZE] = "this server has given up its role as the primary in a switchover";
 
@@ -284,7 +284,7 @@ refuse_unless_renewed(const char *verb, int sqlstate_at_the_end)
 	if (pgr_fence_known_as_primary)
 		pgr_fence_refusal = sqlstate_at_the_end;
 	ereport(ERROR, (errcode(pgr_fence_known_as_primary ? sqlstate_at_the_end : ERRCODE_READ_ONLY_SQL_TRANSACTION),
-					errmsg("cannot %s: %s", verb, why),
+					errmsg("%s %s", refusal, why),
 					errhint("pg_replica.members() says which node accepts writes, or why none does.")));
 }
 
@@ -292,14 +292,14 @@ PGR_HOT void
 pgr_fence_require(void)
 {
 	if (!pgr_fence_is_open())
-		refuse_unless_renewed("write", ERRCODE_READ_ONLY_SQL_TRANSACTION);
+		refuse_unless_renewed("cannot write:", ERRCODE_READ_ONLY_SQL_TRANSACTION);
 }
 
 /* Drivers and pools take this SQLSTATE for a change of the primary, whatever the statement was. */
 void
 pgr_fence_require_answer(void)
 {
-	refuse_unless_renewed("answer", ERRCODE_READ_ONLY_SQL_TRANSACTION);
+	refuse_unless_renewed("cannot answer:", ERRCODE_READ_ONLY_SQL_TRANSACTION);
 }
 
 /*
@@ -310,5 +310,5 @@ void
 pgr_fence_require_second_phase(void)
 {
 	if (!pgr_fence_is_open())
-		refuse_unless_renewed("write", ERRCODE_CONNECTION_FAILURE);
+		refuse_unless_renewed("cannot write:", ERRCODE_CONNECTION_FAILURE);
 }
