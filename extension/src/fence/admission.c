@@ -27,7 +27,6 @@
 #include "fence/fence.h"
 #include "fence/listed_files.h"
 #include "fence/sync_readers.h"
-#include "remote/query.h"
 #include "state/node_table.h"
 #include "state/published_tables.h"
 
@@ -167,7 +166,7 @@ static void
 refuse(const char *name)
 {
 	char why[PGR_REASON_SIZE];
-	char cluster[PGR_REFUSER_SIZE];
+	char cluster[64];
 
 	pgr_fence_reason(why, sizeof(why));
 	pgr_table_cluster_id(cluster, sizeof(cluster));

@@ -160,7 +160,6 @@ extern void pgr_reads_require_copy(CopyStmt *statement);
 
 /* fence/login.c */
 extern void pgr_login_is_of_a_node(void);
-extern bool pgr_login_is_of_a_client(void);
 extern void pgr_login_begins(void);
 extern void pgr_login_is_over(void);
 

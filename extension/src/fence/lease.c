@@ -252,13 +252,6 @@ pgr_fence_reopens(void)
 	return !pgr_fence_stays_closed() && wait_for_renewal(false);
 }
 
-void
-pgr_fence_note_role(void)
-{
-	if (pgr_login_is_of_a_client() && !pgr_fence_stays_closed())
-		pgr_fence_known_as_primary = true;
-}
-
 /*
  * Pools keep a connection that answers with an ERROR, and would hand it out again and again.  So a session that may
  * have been made for the primary is ended afterwards.  One that was made with a fenced server was told so, and stays.

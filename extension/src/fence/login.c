@@ -29,10 +29,17 @@ pgr_login_is_of_a_node(void)
 	of_a_node = true;
 }
 
-bool
-pgr_login_is_of_a_client(void)
+static bool
+is_of_a_client(void)
 {
 	return MyBackendType == B_BACKEND && !of_a_node;
+}
+
+void
+pgr_fence_note_role(void)
+{
+	if (is_of_a_client() && !pgr_fence_stays_closed())
+		pgr_fence_known_as_primary = true;
 }
 
 /*
@@ -49,7 +56,7 @@ pgr_login_begins(void)
 		return;
 	begun = true;
 	/* Operators and probes on the Unix socket want this very server, in whichever role. */
-	if (pgr_login_is_of_a_client() && MyProcPort->raddr.addr.ss_family != AF_UNIX)
+	if (is_of_a_client() && MyProcPort->raddr.addr.ss_family != AF_UNIX)
 		pgr_opening_await_at_login(pgr_fence);
 	if (!PGR_HAS_LOGIN_TRIGGERS)
 		return;

@@ -16,6 +16,7 @@
 #include "remote/conninfo.h"
 #include "remote/password.h"
 #include "settings/settings.h"
+#include "state/published_tables.h"
 
 #define STEP_MS 200
 /* A list of many files takes its time. */

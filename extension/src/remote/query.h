@@ -21,10 +21,6 @@ typedef struct PgrServer
 	char port[16];
 } PgrServer;
 
-/* The words before the cluster's ID, in a refusal by fence/admission.c. */
-#define PGR_REFUSER "This node's cluster_id is "
-#define PGR_REFUSER_SIZE 64
-
 typedef struct PgrQuery
 {
 	struct pg_conn *connection;		  /* libpq's PGconn */
@@ -33,7 +29,7 @@ typedef struct PgrQuery
 	bool other_site;				  /* the server is of the cluster that pg_replica.other_cluster names */
 	PgrOutcome outcome;				  /* of the login, or of the last question that failed */
 	bool follows;					  /* the server has refused the login because its cluster follows another one */
-	char refuser[PGR_REFUSER_SIZE];	  /* the ID of that cluster; empty if it has not said */
+	char refuser[64];				  /* the ID of that cluster; empty if it has not said */
 	char sqlstate[6];				  /* of a failure; empty if the server did not say one */
 	char problem[512];				  /* the same, to be read behind the node's name, with what to do about it */
 	char hung[PGR_NUMERIC_HOST_SIZE]; /* the address that took the connection and fell silent; libpq tried no further */

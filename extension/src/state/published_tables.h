@@ -64,6 +64,9 @@ pgr_table_value(const PgrTable *table, int row, const char *column)
 /* The last one of that name, palloc'd; false, and an empty table: there is none. */
 extern bool pgr_table_find(const char *name, PgrTable *table);
 
+/* The words before the cluster's ID, in a refusal by fence/admission.c. */
+#define PGR_REFUSER "This node's cluster_id is "
+
 /* The column cluster_id of status(), cut to this size; empty while the node is in no cluster. */
 extern void pgr_table_cluster_id(char *out, size_t size);
 

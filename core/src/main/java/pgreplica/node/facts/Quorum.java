@@ -105,14 +105,15 @@ public final class Quorum {
     /** For people: that commits of the primary here wait for fewer standbys than they should. */
     public static Optional<String> shortfall(Turn turn) {
         int standbys = turn.cluster.sync().standbys();
-        if (standbys >= wanted(turn) || !Primary.takesWritesHere(turn)) return Optional.empty();
+        if (standbys >= wanted(turn) || turn.fence.untilMillis() == 0) return Optional.empty();
         return Optional.of(standbys == 0 ? withoutStandbys(turn)
                 : "commits wait for only " + standbys + " of " + wanted(turn) + " standbys");
     }
 
     /** A server whose files have a mistake does not reload them, and so goes on waiting. */
     private static String withoutStandbys(Turn turn) {
-        boolean waits = Primary.takesWritesHere(turn) && !isInForce(turn, turn.cluster.sync());
+        var sync = turn.cluster.sync();
+        boolean waits = turn.fence.untilMillis() > 0 && sync.hasNode(turn.self()) && !isInForce(turn, sync);
         return waits ? "synchronous_standby_names has not taken effect yet" : "commits wait for no standby";
     }
 
