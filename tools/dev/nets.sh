@@ -296,7 +296,8 @@ arm64_syntax() {
         return
     }
     compile=(nice aarch64-linux-gnu-gcc -Wall -Wtype-limits -Werror -D_GNU_SOURCE -Iextension/src
-        -isystem "$("$PG_CONFIG" --includedir-server)" -idirafter "/usr/include/$(gcc -dumpmachine)")
+        -isystem "$("$PG_CONFIG" --includedir-server)" -isystem "$("$PG_CONFIG" --includedir)"
+        -idirafter "/usr/include/$(gcc -dumpmachine)")
     mkdir -p "${header%/*}"
     printf '#include "%s"\n' postgres.h base/compat.h >"$header"
     "${compile[@]}" "$header"
