@@ -22,8 +22,6 @@ char *pgr_expected_differences = "";
 int pgr_sync_mode = PGR_SYNC_OFF;
 int pgr_sync_standbys = 0;
 int max_locks_per_xact, MaxBackends, max_prepared_xacts;
-static PgrSyncShared sync_shared;
-PgrSyncShared *pgr_sync = &sync_shared;
 
 #define CHECK(condition) CHECK_OR_SAY(condition, "\n  it was said: %s", said)
 

@@ -70,8 +70,8 @@ plan_stages() {
 make_stages() {
     local make status=0
     # timeout has a process group of its own, and passes a signal on to all of it.
-    timeout "$1" env -u MAKEFLAGS -u MAKELEVEL make --silent --no-builtin-rules --jobs --file "$LOGS/Makefile" "${@:2}" \
-        </dev/null &
+    timeout "$1" env -u MAKEFLAGS -u MAKELEVEL make --silent --no-builtin-rules --jobs \
+        --file "$LOGS/Makefile" "${@:2}" </dev/null &
     make=$!
     trap 'kill "$make"' INT TERM HUP
     wait "$make" || wait "$make" 2>/dev/null || status=$?

@@ -220,11 +220,11 @@ class ExtensionUpdateTest {
     @Test
     @Guards(P12)
     void promoteClusterKeepsItsGrantsAndItsCallers() {
-        sql("create extension pg_replica version '1.8.0';"
-                + """
-                        grant execute on function pg_replica.promote_cluster(boolean) to watcher;
-                        create view promotion as select pg_replica.promote_cluster() as plain,
-                            pg_replica.promote_cluster(false) as positional,
+        sql("""
+                create extension pg_replica version '1.8.0';
+                grant execute on function pg_replica.promote_cluster(boolean) to watcher;
+                create view promotion as select pg_replica.promote_cluster() as plain,
+                    pg_replica.promote_cluster(false) as positional,
                     pg_replica.promote_cluster(allow_loss => false)""");
         try {
             sql(UPDATE);
