@@ -141,7 +141,6 @@ class SiteVerdictsTest {
     /** The frozen servers keep their connections open, as after a loss of power. PostgreSQL would wait for an hour. */
     @Test
     @Guards(P11)
-    @Tag("turn")
     void aSilentSiteIsTakenOverWithoutAllowLoss() throws IOException {
         try (var first = Cluster.of(3).start();
                 var second = Sites.found(Cluster.of(1).set("wal_receiver_timeout", "1h")
