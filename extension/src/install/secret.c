@@ -5,6 +5,7 @@
  * MAJOR-SYSTEM-RANDOM-CHECK: besides what nobody can guess it says of which
  * server it is, so that join() knows what it joins before any server listens,
  * and a part that was not copied is missed.  To the nodes it is any text.
+ * RANDOM ends with a checksum of that server's "trust" rules, unless it has 48 digits, as up to release 1.8.0.
  */
 #include "postgres.h"
 
@@ -18,12 +19,11 @@
 #include "install/installation.h"
 #include "peers/auth.h"
 
-#define RANDOM_SIZE 24
+#define RANDOM_SIZE 19
 #define CHECK_SIZE 8
-StaticAssertDecl(2 * RANDOM_SIZE == 48, "the width in the format of sscanf() below");
 
 char *
-pgr_secret_new(void)
+pgr_secret_new(uint32 trust)
 {
 	uint8 random[RANDOM_SIZE];
 	char hex[2 * RANDOM_SIZE + 1];
@@ -32,15 +32,15 @@ pgr_secret_new(void)
 	if (!pg_strong_random(random, sizeof(random)))
 		ereport(ERROR, (errcode(ERRCODE_INTERNAL_ERROR), errmsg("could not generate random values for the secret")));
 	(void) pgr_text_to_hex(random, sizeof(random), hex);
-	text = psprintf("%d-" UINT64_FORMAT "-%s-", PG_VERSION_NUM / 10000, GetSystemIdentifier(), hex);
+	text = psprintf("%d-" UINT64_FORMAT "-%s%08x-", PG_VERSION_NUM / 10000, GetSystemIdentifier(), hex, trust);
 	return psprintf("%s%08x", text, pgr_text_checksum(text, strlen(text)));
 }
 
 /* A library that is not preloaded gets the shared memory that the server has left over. */
 char *
-pgr_secret_proposed(void)
+pgr_secret_proposed(uint32 trust)
 {
-	char *secret = pgr_secret_new();
+	char *secret = pgr_secret_new(trust);
 	char *kept;
 	bool found;
 
@@ -55,13 +55,25 @@ pgr_secret_proposed(void)
 bool
 pgr_secret_facts(const char *secret, int *major, uint64 *system_identifier)
 {
-	char random[2 * RANDOM_SIZE + 1];
+	char random[48 + 1];
 	unsigned int check;
 	int end = 0;
 
 	return sscanf(secret, "%d-" UINT64_FORMAT "-%48[0-9a-f]-%8x%n", major, system_identifier, random, &check, &end) ==
 			   4 &&
 		   secret[end] == '\0' && end > CHECK_SIZE && check == pgr_text_checksum(secret, end - CHECK_SIZE);
+}
+
+bool
+pgr_secret_trust(const char *secret, uint32 *checksum)
+{
+	const char *random = strchr(secret, '-');
+	uint64 system_identifier;
+	int major;
+
+	return pgr_secret_facts(secret, &major, &system_identifier) &&
+		   strcspn(random = strchr(random + 1, '-') + 1, "-") == 2 * RANDOM_SIZE + CHECK_SIZE &&
+		   sscanf(random + 2 * RANDOM_SIZE, "%8x", checksum) == 1;
 }
 
 char *
@@ -85,7 +97,7 @@ pgr_secret_given(const char *text)
 	if (sscanf(whole, "%d-" UINT64_FORMAT "-%n", &major, &system_identifier, &end) == 2 && end > 0)
 		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 						errmsg("the secret is not complete, or a character of it is wrong"),
-						errhint("Copy the whole line that found() answered with.")));
+						errhint("Copy the whole secret that found() answered with.")));
 
 	/* an operator's own, which the nodes take as it is, but for a line end */
 	secret = pstrdup(text);
@@ -100,7 +112,7 @@ pgr_secret_given(const char *text)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 				 errmsg("the secret must have %d to %d bytes, and has %zu", PGR_SECRET_MIN, PGR_SECRET_MAX, length),
-				 errhint("Copy the line that found() answered with.")));
+				 errhint("Copy the secret that found() answered with.")));
 	return secret;
 }
 

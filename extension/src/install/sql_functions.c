@@ -17,8 +17,10 @@
 #include "miscadmin.h"
 #include "pgtime.h"
 #include "utils/builtins.h"
+#include "utils/guc.h"
 
 #include "base/call_log.h"
+#include "base/files.h"
 #include "base/own_session.h"
 #include "check/subjects.h"
 #include "install/installation.h"
@@ -27,6 +29,8 @@
 #include "shared_settings/shared_settings.h"
 #include "state/consent.h"
 #include "state/identity.h"
+
+#define SECRET_OPTION "join.secret"
 
 PG_FUNCTION_INFO_V1(pgr_sql_found);
 PG_FUNCTION_INFO_V1(pgr_sql_join);
@@ -77,14 +81,19 @@ others(const PgrConfig *config)
 	return names.data;
 }
 
-/* A user other than the usual one has to be named on the others, too. */
+/*
+ * The command keeps the secret out of statements and arguments, which logs, views and "ps" show.  A user other than
+ * the usual one has to be named on the others, too.
+ */
 static char *
 join_line(const PgrInstallation *it)
 {
 	return psprintf(
-		"    psql -c \"CREATE EXTENSION pg_replica\" -Atc \"SELECT pg_replica.join(%s, %s%s)\"\n",
-		quote_literal_cstr(it->list), quote_literal_cstr(it->secret),
-		strcmp(it->user, "replicator") == 0 ? "" : psprintf(", replication_user => %s", quote_literal_cstr(it->user)));
+		"    read -rsp 'Secret: ' s && PGOPTIONS=\"-c " SECRET_OPTION "=${s// /\\\\ }\" psql -c \"CREATE EXTENSION "
+		"pg_replica\" -Atc \"SELECT pg_replica.join(%s%s)\"\n\nThat command asks for the cluster secret:\n\n    %s\n",
+		quote_literal_cstr(it->list),
+		strcmp(it->user, "replicator") == 0 ? "" : psprintf(", replication_user => %s", quote_literal_cstr(it->user)),
+		it->secret);
 }
 
 static Datum
@@ -161,7 +170,7 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 	pgr_install_places(it, text_argument(fcinfo, 2), text_argument(fcinfo, 3));
 	it->secret = pgr_install_text_of(it->secret_file);
 	if (it->secret == NULL)
-		it->secret = write ? pgr_secret_new() : pgr_secret_proposed();
+		it->secret = write ? pgr_secret_new(pgr_trust_checksum()) : pgr_secret_proposed(pgr_trust_checksum());
 	else if (pgr_worker == NULL)
 		it->secret = pgr_secret_given(it->secret); /* as join() does */
 	pgr_secret_password(it->secret, it->password);
@@ -171,6 +180,7 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 	{
 		pgr_existing_files_refuse_former_cluster(it);
 		pgr_existing_files_check(it);
+		pgr_trust_refuse_dormant(it);
 		pgr_migration_prepare(it, true);
 	}
 
@@ -207,12 +217,12 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 	else if (pgr_worker != NULL && pgr_identity_read(identity, sizeof(identity)) > 0)
 		appendStringInfo(&next,
 						 "This server, %s, is a node of the cluster already, and needs no restart.\n\nOn a server of "
-						 "the list that has not joined yet, as the user postgres:\n\n%s",
+						 "the list that has not joined yet, as the user postgres, in bash:\n\n%s",
 						 it->config.nodes[it->config.self].name, join_line(it));
 	else
 		appendStringInfo(&next,
 						 "This server, %s, keeps its data, and the cluster starts from it.\n\n%s%sOn %s, as the user "
-						 "postgres:\n\n%s\n"
+						 "postgres, in bash:\n\n%s\n"
 						 "Then, within a day, restart the others. Restart this one last, because it accepts no writes "
 						 "until all have restarted; %s",
 						 it->config.nodes[it->config.self].name, describe_sync_mode(it), pgr_install_access(it),
@@ -349,12 +359,15 @@ answer_of_node(const PgrInstallation *it, bool discard, bool write)
 static char *
 secret_argument(FunctionCallInfo fcinfo, PgrInstallation *it, const char *file)
 {
-	char *secret = text_argument(fcinfo, 1);
+	const char *secret = text_argument(fcinfo, 1);
 
+	if (secret == NULL && file == NULL)
+		secret = GetConfigOption(SECRET_OPTION, true, false);
 	if (secret == NULL && (secret = pgr_install_text_of(file != NULL ? file : it->secret_file)) == NULL)
 		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE), errmsg("join() needs the secret of the cluster"),
 						file != NULL ? errdetail("The file \"%s\" could not be read: %m.", file) : 0,
-						errhint("found() on the first server answers with the whole line.")));
+						errhint("Run the command that found() prints on the first server. Run it in a shell of the "
+								"user postgres, because sudo does not pass PGOPTIONS on.")));
 	return pgr_secret_given(secret);
 }
 
@@ -385,6 +398,14 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 	pgr_install_compare(it);
 	if (pgr_worker != NULL)
 	{
+		/* A node that was removed has deleted its secret.  A copy of its data would lack the state directory, too. */
+		if (write && !pgr_config.valid && !pgr_file_exists(it->secret_file) && pgr_file_exists(it->state_dir))
+		{
+			(void) pgr_install_reach(it, true);
+			pgr_install_write(it, &by_hand);
+			return answer(it, psprintf("This node has its secret again. Restart it, %s", pgr_restart_command()),
+						  &by_hand);
+		}
 		if (!pgr_install_is_complete(it))
 			refuse_if_running(it);
 		return answer(it, answer_of_node(it, flag_argument(fcinfo, 2), write), &by_hand);
@@ -401,6 +422,9 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 						 "between all servers, in both directions.")));
 	keeps_data = check_data(it, flag_argument(fcinfo, 2));
 	pgr_existing_files_refuse_former_cluster(it);
+	pgr_trust_refuse_dormant(it);
+	if (!keeps_data)
+		pgr_trust_refuse_beyond_cluster(it);
 	pgr_install_refuse_without_certificate(it);
 	pgr_migration_prepare(it, false);
 	if (!write)

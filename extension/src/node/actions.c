@@ -446,6 +446,8 @@ run(PgrLoop *loop, const PgrAction *action)
 		case PGR_ACTION_Publish:
 			pgr_published_write(&pgr_published[action->Publish.page - 1], action->Publish.tables,
 								action->Publish.length);
+			if (action->Publish.page - 1 == PGR_PUBLISHED_SETTLED)
+				pgr_removed_secret_tend(loop);
 			break;
 		case PGR_ACTION_KeepReaders:
 			pg_atomic_write_u64(&pgr_worker->readers_lsn, (uint64) action->KeepReaders.end);

@@ -127,6 +127,9 @@ extern void pgr_loop_tell_recalled(PgrLoop *loop);
 extern void pgr_loop_begin_storing(PgrLoop *loop);
 extern void pgr_loop_end_storing(PgrLoop *loop);
 
+/* node/removed_secret.c: after the table of removed nodes was published. */
+extern void pgr_removed_secret_tend(PgrLoop *loop);
+
 /* node/loop_progress.c: at each turn. */
 extern void pgr_loop_tell_server_progress(PgrLoop *loop, int64 now);
 

@@ -20,15 +20,21 @@
 
 static ProcessUtility_hook_type previous_process_utility PGR_HOT_DATA = NULL;
 
+static bool
+is_set(const CallStmt *call)
+{
+	return strcmp(strVal(llast(call->funccall->funcname)), "set") == 0 &&
+		   get_func_namespace(call->funcexpr->funcid) == get_namespace_oid("pg_replica", true);
+}
+
 /* set() begins with a COMMIT, whose error PL/pgSQL cannot catch and explain. */
 static void
-refuse_set_in_transaction(const CallStmt *call, ProcessUtilityContext context)
+refuse_set_in_transaction(ProcessUtilityContext context)
 {
 	bool may_commit =
 		(context == PROCESS_UTILITY_TOPLEVEL || context == PROCESS_UTILITY_QUERY_NONATOMIC) && !IsTransactionBlock();
 
-	if (!may_commit && strcmp(strVal(llast(call->funccall->funcname)), "set") == 0 && superuser() &&
-		get_func_namespace(call->funcexpr->funcid) == get_namespace_oid("pg_replica", true))
+	if (!may_commit && superuser())
 		ereport(ERROR, (errcode(ERRCODE_INVALID_TRANSACTION_TERMINATION),
 						errmsg("invalid transaction termination: set() cannot run inside a transaction block"),
 						errdetail("It changes files, which cannot be rolled back."),
@@ -67,8 +73,12 @@ process_utility(PlannedStmt *planned, const char *query, bool read_only_tree, Pr
 	/* A statement that ends a transaction may be freed when it has run. */
 	NodeTag kind = nodeTag(planned->utilityStmt);
 
-	if (kind == T_CallStmt)
-		refuse_set_in_transaction((CallStmt *) planned->utilityStmt, context);
+	if (kind == T_CallStmt && is_set((CallStmt *) planned->utilityStmt))
+	{
+		refuse_set_in_transaction(context);
+		/* Without an ID, pg_stat_statements does not keep the text, which can have a password. */
+		planned->queryId = 0;
+	}
 	previous_process_utility(planned, query, read_only_tree, context, params, environment, destination, completion);
 	if (kind == T_AlterRoleStmt)
 		warn_of_replaced_password((AlterRoleStmt *) planned->utilityStmt);

@@ -39,8 +39,9 @@ class InstallTest extends OnMachines {
         assertThat(asPostgres(db1, readme.found().replaceAll("-c \"CREATE[^\"]*\"", "")).lines().toList())
                 .as("called again").isEqualTo(answer.lines().skip(1).toList());
         assertThat(answer).endsWith(filledIn("as root:\n\n    systemctl restart postgresql@15-main"));
-        var join = answer.lines().filter(line -> line.contains("pg_replica.join")).findFirst().orElseThrow().strip();
-        assertThat(join.replaceAll("'[0-9]+-[0-9]+-[0-9a-f]+-[0-9a-f]+'", "'SECRET'")).isEqualTo(readme.join());
+        assertThat(answer).contains("\n    " + readme.join() + "\n");
+        var secret = Readme.secretIn(answer);
+        var join = Readme.typing(secret, readme.join());
         mistakesOfWhoeverJoins(machines.get(1), join);
         asPostgres(machines.get(1), join.replace("')\"", "', discard => true)\""));
         asPostgres(machines.get(2), join);
@@ -59,7 +60,7 @@ class InstallTest extends OnMachines {
         anApplicationConnects();
         theOldPrimaryComesBack(readme.restart(), readme.connect());
         itStartsWithFreshData(readme.restart(), join);
-        aServerIsAdded(readme.install(), join);
+        aServerIsAdded(readme.install(), secret);
     }
 
     /** The smallest cluster: the server that is left goes on, because the witness votes for it. */
@@ -80,12 +81,12 @@ class InstallTest extends OnMachines {
         var db2 = machines.get(1);
         var db3 = machines.get(2);
         var answer = asPostgres(machines.getFirst(), readme.found());
-        var secret = answer.replaceAll("(?s).*, '([^']*)'\\).*", "$1");
-        asPostgres(db2, readme.join().replace("SECRET", secret));
+        var secret = Readme.secretIn(answer);
+        asPostgres(db2, Readme.typing(secret, readme.join()));
         asPostgres(db3, "psql -c 'create table precious (i int)'");
-        refuses(db3, asWitness.replace("SECRET", secret), "a witness accepts no writes: table public.precious");
+        refuses(db3, Readme.typing(secret, asWitness), "a witness accepts no writes: table public.precious");
         asPostgres(db3, "psql -c 'drop table precious' -c 'drop extension if exists pg_replica'");
-        assertThat(asPostgres(db3, asWitness.replace("SECRET", secret))).contains("db3, votes, and holds no data");
+        assertThat(asPostgres(db3, Readme.typing(secret, asWitness))).contains("db3, votes, and holds no data");
         for (var machine : machines) asRoot(machine, readme.restart());
 
         awaitTwoAndAWitness();
@@ -115,10 +116,10 @@ class InstallTest extends OnMachines {
         var before = asPostgres(db3, busySince) + filesOf(db3);
 
         var answer = asPostgres(machines.getFirst(), readme.found().replace("db3", "db3:5433"));
-        var secret = answer.replaceAll("(?s).*, '([^']*)'\\).*", "$1");
-        asPostgres(machines.get(1), readme.join().replace("db3", "db3:5433").replace("SECRET", secret));
+        var secret = Readme.secretIn(answer);
+        asPostgres(machines.get(1), Readme.typing(secret, readme.join().replace("db3", "db3:5433")));
         asRoot(db3, beside.get(1));
-        assertThat(asPostgres(db3, beside.get(2).replace("SECRET", secret))).contains("db3, votes, and holds no data")
+        assertThat(asPostgres(db3, Readme.typing(secret, beside.get(2)))).contains("db3, votes, and holds no data")
                 .endsWith(filledIn("systemctl restart postgresql@15-witness"));
         for (var machine : machines.subList(0, 2)) asRoot(machine, readme.restart());
         asRoot(db3, beside.get(3));
@@ -137,12 +138,11 @@ class InstallTest extends OnMachines {
     }
 
     /** Adds a server as operations.md says: nothing is done on the others. */
-    private void aServerIsAdded(String install, String join) throws IOException {
+    private void aServerIsAdded(String install, String secret) throws IOException {
         var section = Recipe.blocksIn("operations.md", "Add and remove nodes").stream().map(List::getFirst).toList();
-        var secret = join.replaceAll(".*, '([^']*)'.*", "$1");
         var db4 = startMachine(4, Machine::boot);
         installPackage(db4, install);
-        assertThat(asPostgres(db4, section.get(0).replace("SECRET", secret)))
+        assertThat(asPostgres(db4, Readme.typing(secret, section.get(0))))
                 .contains("The cluster runs already. Restart this server alone");
         asRoot(db4, section.get(1));
         var members = "psql -XAtc \"select string_agg(node, ' ' order by node) from pg_replica.members()"
@@ -182,8 +182,8 @@ class InstallTest extends OnMachines {
         asPostgres(machine, "psql -c 'CREATE EXTENSION pg_replica' -c 'create table precious (i int)'");
         var before = filesOf(machine);
         refuses(machine, join, "holds data that would be replaced: table public.precious");
-        refuses(machine, join.replaceAll("....'\\)", "')"), "the secret is not complete");
-        refuses(machine, join.replaceAll(", '[0-9][^']*'", ""), "needs the secret");
+        refuses(machine, join.replaceAll("....\nTYPED", "\nTYPED"), "the secret is not complete");
+        refuses(machine, join.replace("PGOPTIONS", "DROPPED"), "needs the secret");
         assertThat(filesOf(machine)).isEqualTo(before);
     }
 

@@ -25,6 +25,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Readme;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
@@ -56,7 +57,7 @@ public class JoinTest {
             var secret = Files.readString(secretFile).strip();
             Files.writeString(secretFile, "\uFEFF  " + secret + "\r\n");
             var answer = install(founding.getFirst(), "found('" + list + "')");
-            assertThat(answer).as("without what an editor of another system adds").contains("'" + secret + "'");
+            assertThat(Readme.secretIn(answer)).as("without what an editor of another system adds").isEqualTo(secret);
             assertThat(answer).as("with TLS on").contains(founding.getFirst().files().hba().toString(),
                     "\n    hostssl replication,postgres node_replicator all scram-sha-256\n");
             var asOne = "', '" + secret + "', replication_user => 'node_replicator'";
@@ -77,13 +78,13 @@ public class JoinTest {
             }
             var access = Files.readString(founding.getFirst().files().hba());
             assertThat(install(founding.getFirst(), "found('" + list + "')")).as("called again")
-                    .contains(joinIn(answer), "clientcert=verify-ca");
+                    .contains(secret, "clientcert=verify-ca");
             assertThat(founding.getFirst().files().hba()).as("what an operator made of its line").hasContent(access);
             founding.forEach(Node::restart);
             awaitStates(cluster, "n1 streaming, n2 streaming, n3 witness");
 
             assertThat(install(founding.getFirst(), "found('" + list + "')")).as("of a node that runs")
-                    .contains(joinIn(answer), "needs no restart");
+                    .contains(secret, "needs no restart");
             assertThat(install(founding.get(1), "join('" + list + asOne + ")")).contains("is a node of the cluster");
 
             var secretOfSecond = directoryOf(founding.get(1)).resolve("secret");
@@ -340,9 +341,10 @@ public class JoinTest {
                 FileTime.from(Instant.now().minus(Duration.ofDays(2))));
     }
 
-    /** The call of join() in an answer, without its last parenthesis. */
+    /** The call of join() in an answer, with the secret as a literal, and without its last parenthesis. */
     public static String joinIn(String answer) {
-        return answer.replaceAll("(?s).*pg_replica\\.(join\\(.*?)\\)\".*", "$1");
+        return answer.replaceAll("(?s).*pg_replica\\.(join\\('[^']*')(.*?)\\)\".*",
+                "$1, '" + Readme.secretIn(answer) + "'$2");
     }
 
     private static void writeWhatIsAsked(Node node, String answer) throws IOException {

@@ -260,7 +260,8 @@ class MigrationTest extends OnMachines {
         var answer = asPostgres(db1, page.get(1));
         var arguments = answer.replaceAll("(?s).*pg_replica.join\\((.*?)\\).*", "$1");
         for (var standby : standbys())
-            awaitOutput(standby, page.get(2).replace("'db1, db2, db3', 'SECRET'", arguments));
+            awaitOutput(standby,
+                    Readme.typing(Readme.secretIn(answer), page.get(2).replace("'db1, db2, db3'", arguments)));
         return answer;
     }
 

@@ -169,8 +169,8 @@ abstract class OnAnsibleHosts extends OnMachines {
         var readme = Readme.installation();
         var db1 = machines.getFirst();
         for (var host : machines) host.run("root", "/shared", filledIn(readme.install()));
-        var secret = asPostgres(db1, readme.found()).replaceAll("(?s).*, '([^']*)'\\).*", "$1");
-        for (var host : machines.subList(1, 3)) asPostgres(host, readme.join().replace("SECRET", secret));
+        var secret = Readme.secretIn(asPostgres(db1, readme.found()));
+        for (var host : machines.subList(1, 3)) asPostgres(host, Readme.typing(secret, readme.join()));
         for (var host : machines.reversed()) asRoot(host, readme.restart());
         Await.condition("two standbys stream", LIMIT, () -> isWhole(db1), this::logs);
         asPostgres(db1, readme.application().replace("hostssl", "host"));

@@ -86,8 +86,8 @@ class ProceduresTest {
             var external = cluster.nodes().getLast();
             for (var node : nodes) node.sql("create extension pg_replica");
             PlainReplication.clone(primary, external);
-            var join = primary.sql("select pg_replica.found('" + listOf(nodes) + "')").single()
-                    .replaceAll("(?s).*(pg_replica\\.join\\(.*?\\))\".*", "select $1");
+            var join = "select pg_replica."
+                    + JoinTest.joinIn(JoinTest.install(primary, "found('" + listOf(nodes) + "')")) + ")";
             for (var node : nodes.subList(1, 3)) node.sql(join);
             nodes.reversed().forEach(Node::restart);
             Await.condition(primary + " accepts writes", LIMIT, primary::isWritable, cluster::describe);

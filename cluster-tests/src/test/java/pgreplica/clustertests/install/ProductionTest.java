@@ -143,8 +143,8 @@ class ProductionTest extends OnMachines {
         sql(db1, "create table cloned as select '" + PLANTED + " row'");
         var answer = asPostgres(db1, readme.found());
         assertThat(answer).doesNotContain("not be encrypted", "is asynchronous");
-        var secret = answer.replaceAll("(?s).*, '([^']*)'\\).*", "$1");
-        for (var node : nodes().subList(1, 3)) asPostgres(node, readme.join().replace("SECRET", secret));
+        var secret = Readme.secretIn(answer);
+        for (var node : nodes().subList(1, 3)) asPostgres(node, Readme.typing(secret, readme.join()));
         for (var node : nodes().reversed()) asRoot(node, readme.restart());
         awaitWhole();
         assertThat(asPostgres(db1, readme.overview())).containsPattern("db1 +\\| primary +\\| primary");

@@ -96,8 +96,8 @@ class SecondSiteOnHostsTest extends OnMachines {
     }
 
     private void found(List<Machine> site, String found, String join, String restart) {
-        var secret = asPostgres(site.getFirst(), found).replaceAll("(?s).*, '([^']*)'\\).*", "$1");
-        for (var host : site.subList(1, 3)) asPostgres(host, join.replace("SECRET", secret));
+        var secret = Readme.secretIn(asPostgres(site.getFirst(), found));
+        for (var host : site.subList(1, 3)) asPostgres(host, Readme.typing(secret, join));
         for (var host : site.reversed()) asRoot(host, restart);
         Await.condition("two standbys stream", LIMIT, () -> isWhole(site.getFirst()), this::logs);
     }

@@ -16,6 +16,7 @@ import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Machine;
 import pgreplica.clustertests.support.OnMachines;
 import pgreplica.clustertests.support.PrintedOutput;
+import pgreplica.clustertests.support.Readme;
 import pgreplica.clustertests.support.Recipe;
 import pgreplica.harness.Await;
 
@@ -72,11 +73,11 @@ class TutorialTest extends OnMachines {
         asPostgres(machine, blocks.get(0));
         var answer = asPostgres(machine, blocks.get(1));
         assertThat(answer).as("without systemd").endsWith("pg_ctlcluster " + version + " n1 restart");
-        var secret = answer.replaceAll("(?s).*, '([^']*)'\\).*", "$1");
+        var secret = Readme.secretIn(answer);
         assertThat(secret).startsWith(version + "-");
         // The reader's shell keeps its variable.
         var variable = blocks.get(1).lines().filter(line -> line.startsWith("nodes=")).findFirst().orElseThrow();
-        asPostgres(machine, variable + "\n" + blocks.get(2).replace("SECRET", secret));
+        asPostgres(machine, variable + "\n" + blocks.get(2));
         asPostgres(machine, blocks.get(3));
         awaitOutput("2. Create the cluster");
     }

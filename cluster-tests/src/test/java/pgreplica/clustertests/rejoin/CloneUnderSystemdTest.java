@@ -40,7 +40,7 @@ class CloneUnderSystemdTest extends OnMachines {
         asDistributionsLeaveIt(db4);
         db4.run("root", "/shared", filledIn(readme.install()));
         if (!withOurDropIn) removeDropIn(db4);
-        asPostgres(db4, add.get(0).replace("SECRET", secret));
+        asPostgres(db4, Readme.typing(secret, add.get(0)));
         append(db4, "postgresql.conf", List.of(SLOW_CLONE));
 
         asRoot(db4, add.get(1));
@@ -60,8 +60,8 @@ class CloneUnderSystemdTest extends OnMachines {
         startMachinesWithSystemd();
         offerPackage();
         for (var machine : machines) installPackage(machine, readme.install());
-        var secret = asPostgres(machines.getFirst(), readme.found()).replaceAll("(?s).*, '([^']*)'\\).*", "$1");
-        for (var machine : machines.subList(1, 3)) asPostgres(machine, readme.join().replace("SECRET", secret));
+        var secret = Readme.secretIn(asPostgres(machines.getFirst(), readme.found()));
+        for (var machine : machines.subList(1, 3)) asPostgres(machine, Readme.typing(secret, readme.join()));
         for (var machine : machines) asRoot(machine, readme.restart());
         Await.condition("two standbys stream", LIMIT, () -> isWhole(machines.getFirst()), this::logs);
         return secret;

@@ -21,4 +21,14 @@ public record Readme(String install, List<String> settings, String found, String
         return new Readme(first.get(0), blocks.get(1), first.get(2), first.get(3), first.get(4), first.get(5),
                 first.get(6), first.get(7));
     }
+
+    /** The cluster secret in an answer of found(). */
+    public static String secretIn(String answer) {
+        return answer.replaceAll("(?s).*asks for the cluster secret:\n\n    ([^\n]*).*", "$1");
+    }
+
+    /** A script for sh that runs the command in bash, and types the secret. */
+    public static String typing(String secret, String command) {
+        return "bash -c \"$(cat <<'COMMAND'\n" + command + "\nCOMMAND\n)\" <<'TYPED'\n" + secret + "\nTYPED";
+    }
 }

@@ -1,0 +1,73 @@
+/*
+ * install/trust.c
+ *		Refuses to give a "trust" rule of this server's pg_hba.conf new reach.
+ */
+#include "postgres.h"
+
+#include "base/own_session.h"
+#include "base/text.h"
+#include "install/installation.h"
+
+#define WORDS_OF(line) "btrim(regexp_replace(" line ", '(\\s|#.*)+', ' ', 'g'))"
+#define WORDS_OF_RULE WORDS_OF("split_part(encode(pg_read_binary_file(file), 'escape'), E'\\n', line_number)")
+
+/* Since PostgreSQL 16 a rule can be in an included file. */
+#define FILE_OF_RULE "coalesce(to_jsonb(r) ->> 'file_name', current_setting('hba_file'))"
+#define TRUST_RULES \
+	" FROM pg_hba_file_rules r, " FILE_OF_RULE " file, " WORDS_OF_RULE " words WHERE auth_method = 'trust'"
+
+static void
+refuse_rule(const char *condition, const char *argument, const char *harm, const char *other_way)
+{
+	char *rule =
+		pgr_session_value(psprintf("SELECT format('Line %%s of \"%%s\": %%s', line_number, file, words)%s AND %s",
+								   TRUST_RULES, condition),
+						  argument);
+
+	/* The statement is not logged, because that of join() can have the secret. */
+	if (rule != NULL)
+		REFUSE(errmsg("a \"trust\" rule of pg_hba.conf would %s", harm), errdetail_internal("%s", rule),
+			   errhint("Remove the rule, or replace \"trust\" with \"scram-sha-256\", or with \"peer\" in a \"local\" "
+					   "rule. %sThen call this function again.",
+					   other_way),
+			   errhidestmt(true), errhidecontext(true));
+}
+
+void
+pgr_trust_refuse_dormant(const PgrInstallation *it)
+{
+	for (int i = 0; i < it->n_settings; i++)
+		if (strcmp(it->settings[i].name, "listen_addresses") == 0)
+			refuse_rule("address NOT IN ('localhost', 'samehost')"
+						" AND (address ~ '^(127[.]|::1$)' AND netmask ~ '^(255|ffff)') IS NOT TRUE",
+						NULL, "admit other hosts, because a node listens on all addresses",
+						"To keep it, set listen_addresses yourself. ");
+	if (pgr_install_file_setting("ssl") == NULL)
+		refuse_rule("type = 'hostssl' AND NOT current_setting('ssl')::boolean", NULL,
+					"come into force, because a node has ssl = on", "To keep it, set ssl = on yourself. ");
+}
+
+uint32
+pgr_trust_checksum(void)
+{
+	char *rules = pgr_session_value(
+		"SELECT coalesce(string_agg(DISTINCT words COLLATE \"C\", ',' ORDER BY words COLLATE \"C\"), '')" TRUST_RULES,
+		NULL);
+
+	return pgr_text_checksum(rules, strlen(rules));
+}
+
+/* A founder that waits for its restart may not listen for SQL yet, so its secret tells of its rules. */
+void
+pgr_trust_refuse_beyond_cluster(const PgrInstallation *it)
+{
+	const char *harm = "open the cluster's data to clients that the cluster does not trust";
+	const char *rules = it->files != NULL ? strstr(it->files, "\n\n") : NULL;
+	uint32 checksum;
+
+	if (rules != NULL)
+		refuse_rule("words NOT IN (SELECT " WORDS_OF("line") " FROM string_to_table($1, E'\\n') line)", rules, harm,
+					"To keep it, add it on the other nodes. ");
+	else if (pgr_secret_trust(it->secret, &checksum) && checksum != pgr_trust_checksum())
+		refuse_rule("true", NULL, harm, "Only the very \"trust\" rules that the founder had at found() may stay. ");
+}
