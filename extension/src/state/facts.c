@@ -120,12 +120,32 @@ show_facts(void)
 	return facts;
 }
 
+/* By this number, a client library tells a node that is down from one that only the client cannot reach. */
+static const char *
+show_running_nodes(void)
+{
+	PgrTable members;
+	int count = 0;
+
+	(void) pgr_table_find("members", &members);
+	for (int i = 0; i < members.n_rows; i++)
+	{
+		const char *state = pgr_table_value(&members, i, "state");
+
+		count += strcmp(state, "primary") == 0 || strcmp(state, "streaming") == 0;
+	}
+	return psprintf("%d", count);
+}
+
 void
 pgr_facts_init(void)
 {
-	static char *never_set;
+	static char *never_set, *never_counted;
 
 	DefineCustomStringVariable(
 		"pg_replica.facts", "What pg_replica tells the other nodes of this server; not for users.", NULL, &never_set,
 		"", PGC_INTERNAL, GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE | GUC_DISALLOW_IN_FILE, NULL, NULL, show_facts);
+	DefineCustomStringVariable(
+		"pg_replica.running_nodes", "Counts the primary and its streaming standbys.", NULL, &never_counted, "",
+		PGC_INTERNAL, GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE | GUC_DISALLOW_IN_FILE, NULL, NULL, show_running_nodes);
 }

@@ -39,6 +39,7 @@ class ManualTest {
             .compile("`([\\w/]+\\.[ch]|[A-Z]\\w+Test|[abp]\\d\\d_\\w+)(?:#\\w+)?`");
     /** Written by the extension for itself. */
     private static final Set<String> NOT_FOR_USERS = Set.of("pg_replica.sync_generation", "pg_replica.facts",
+            "pg_replica.running_nodes",
             "pg_replica.files");
 
     @Test
