@@ -559,25 +559,25 @@ DECLARE
     hosts text := rtrim(translate(replace(regexp_replace(servers, ':[0-9]+,', ',', 'g'), '%25', '%'), '[]', ''), ',');
     ports text := rtrim(regexp_replace(servers, '[^,]*:', '', 'g'), ',');
     jdbc text := format('jdbc:%s?targetServerType=primary&hostRecheckSeconds=1&connectTimeout=2', split_part(url, '?', 1));
-    http_port text := ltrim(substring(current_setting('pg_replica.http_listen', true) FROM ':([0-9]+)\s*$'), '0');
+    -- The parsers of frameworks and of Go refuse a list with ports or brackets before the path.
+    portable text := CASE WHEN servers ~ '^([^:]*:5432,)*$' THEN replace(url, ':5432', '')
+        ELSE format('postgresql:///%s&host=%s&port=%s', split_part(url, '/', 4), replace(hosts, '%', '%25'), ports) END;
 BEGIN
+    IF lower(driver COLLATE "C") IN ('python', 'go') AND current_setting('pg_replica.http_listen', true) = '' THEN
+        RAISE object_not_in_prerequisite_state USING
+            MESSAGE = 'the libraries for Python and Go need the HTTP port, and pg_replica.http_listen is not set',
+            HINT = 'Run CALL pg_replica.set(''pg_replica.http_listen'', ''*:8008'').';
+    END IF;
     CASE lower(driver COLLATE "C")
-    WHEN 'libpq', 'psql', 'psycopg', 'sqlalchemy', 'django' THEN
-        RETURN url || tcp;
+    WHEN 'libpq', 'psql', 'psycopg', 'sqlalchemy', 'django', 'python' THEN
+        RETURN portable || tcp;
     WHEN 'node' THEN
         RETURN url;
-    WHEN 'python', 'go' THEN
-        IF http_port IS NULL THEN
-            RAISE object_not_in_prerequisite_state USING
-                MESSAGE = 'the libraries for Python and Go need the HTTP port, and pg_replica.http_listen is not set',
-                HINT = 'Run CALL pg_replica.set(''pg_replica.http_listen'', ''*:8008'').';
-        END IF;
-        RAISE NOTICE 'this URL needs the client library of pg_replica' USING
-            HINT = format('See "%s" in clients.md.', initcap(driver COLLATE "C"));
-        RETURN url || CASE WHEN http_port = '8008' THEN '' ELSE '&http_port=' || http_port END;
+    WHEN 'go' THEN
+        RETURN portable;
     WHEN 'pgx' THEN
         RAISE NOTICE 'pgx takes its TCP timeouts from a dialer' USING HINT = 'See "Go without the library" in clients.md.';
-        RETURN url;
+        RETURN portable;
     WHEN 'rails' THEN
         RETURN format(E'database: %s\nhost: %s\nport: %s\n%s', to_json(current_database()), to_json(hosts),
             to_json(ports), replace(replace(parameters, '=', ': '), '&', E'\n'));

@@ -18,6 +18,7 @@ import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
 import pgreplica.clustertests.support.SharedCluster;
+import pgreplica.harness.Await;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
 import pgreplica.harness.wire.Session;
@@ -63,7 +64,7 @@ class ConnectionStringTest {
                 session.query(withMembers("db1:5432,db2:5432,db3:5432"), LIMIT);
                 var strings = session.query("select pg_replica.connection_string(unnest("
                         + "'{libpq,PDO,jdbc,rails,pgx,node,java}'::text[]))", LIMIT).column(0);
-                assertThat(strings.get(0)).isEqualTo("postgresql://db1:5432,db2:5432,db3:5432/app" + parameters());
+                assertThat(strings.get(0)).isEqualTo("postgresql://db1,db2,db3/app" + parameters());
                 assertThat(recipe("PHP", 0)).contains('"' + strings.get(1) + '"');
                 assertThat(javaRecipe("JDBC without the library", 1))
                         .isEqualTo(strings.get(2).replace(":5432", "") + "&socketTimeout=3");
@@ -72,8 +73,8 @@ class ConnectionStringTest {
                 assertThat(session.notices()).anyMatch(notice -> notice.contains("JDBC driver does not notice"));
                 assertThat(strings.get(3).replace("\"", "").lines()).hasSize(8)
                         .isSubsetOf(recipe("Rails", 0).replace("\"", "").lines().toList());
-                assertThat(strings.subList(4, 6))
-                        .containsOnly(session.query("select pg_replica.url()", LIMIT).single());
+                var url = session.query("select pg_replica.url()", LIMIT).single();
+                assertThat(strings.subList(4, 6)).containsExactly(url.replace(":5432", ""), url);
                 assertThatThrownBy(() -> session.query("select pg_replica.connection_string('asyncpg')", LIMIT))
                         .hasMessageContaining("no connection string for the driver \"asyncpg\"");
             }
@@ -93,8 +94,26 @@ class ConnectionStringTest {
                         .startsWith("pgsql:host=fd00::2,fe80::1%eth0;port=6,5;dbname='a\\'b\\\\ &=?';");
                 assertThat(session.query("select pg_replica.connection_string('rails')", LIMIT).single())
                         .startsWith("database: \"a'b\\\\ &=?\"\nhost: \"fd00::2,fe80::1%eth0\"\nport: \"6,5\"\n");
+                assertThat(session.query("select pg_replica.connection_string('pgx')", LIMIT).single())
+                        .startsWith("postgresql:///a%27b%5C%20%26%3D%3F?")
+                        .endsWith("&host=fd00::2,fe80::1%25eth0&port=6,5");
             } finally {
                 primary.sql("drop database \"" + name + "\" with (force)");
+            }
+        });
+    }
+
+    @Test
+    @Guards(P11)
+    void anApplicationLogsInWithTheStringAndLearnsHowManyNodesRun() throws Exception {
+        SharedCluster.use(cluster -> {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            try (var session = Session.open(primary.superuser("app"), LIMIT)) {
+                session.query("begin; create extension if not exists pg_replica", LIMIT);
+                var url = session.query("select pg_replica.connection_string()", LIMIT).single()
+                        .replace("postgresql://", cluster.uri().replaceFirst("@.*", "@"));
+                var psql = primary.command("psql", "-XAt", url, "-c", "show pg_replica.running_nodes");
+                Await.condition("three nodes run", LIMIT, () -> Exec.run(psql).strip().equals("3"), cluster::describe);
             }
         });
     }

@@ -216,7 +216,7 @@ class HttpLibrariesTest {
         var command = language.writers();
         try (var own = calm(Cluster.of(3)).start(); var second = Cluster.of(3).start()) {
             openHttpPorts(own);
-            var url = prepare(own, language.word()).replaceFirst("http_port=.*", "http_port=" + openHttpPorts(second));
+            var url = prepare(own, language.word()) + "&http_port=" + openHttpPorts(second);
             try (var program = new Program(own, command, url)) {
                 program.awaitCommits(own.awaitPrimary());
                 for (int round = 0; round < 2; round++) {
