@@ -55,8 +55,19 @@ groups:
         annotations:
           summary: The disk of pg_wal may fill up on {{ $labels.instance }}
           description: >-
-            Make room, and start the node that is away or take it out of the cluster: check() says which. See
+            Make room, repair the archive, or start the node or the slot's reader that is away: check() says which. See
             docs/troubleshooting.md#the-disk-of-pg_wal-fills-up
+
+      - alert: PgReplicaNeedsBackup
+        expr: max by (namespace, job) (pg_replica_check_problem{check="archive gap"}) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }} needs a new base backup"
+          description: >-
+            WAL may be missing or partial in the archive. Take a base backup from the primary. See
+            docs/backup.md#the-archive-after-a-failover
 
       - alert: PgReplicaNodeAway
         expr: max by (namespace, job, member) (pg_replica_member_problem) == 1

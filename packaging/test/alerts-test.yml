@@ -118,6 +118,18 @@ tests:
           - {labels: '{alertname="PgReplicaReplayLag"}', value: 1}
           - {labels: '{alertname="PgReplicaWalDiskFills"}', value: 1}
 
+  - name: a gap in the archive, until a backup is taken
+    interval: 1m
+    input_series:
+      - {series: 'pg_replica_check_problem{job="pg_replica", instance="db2", check="archive gap"}', values: '1x10 0x10'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - {labels: '{alertname="PgReplicaNeedsBackup"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+
   - name: a pause that was forgotten, a problem that nobody mends, a check that hangs
     interval: 1m
     input_series:

@@ -5,9 +5,9 @@
  * With archive_mode = on no archiver runs on a standby, and standbys take what
  * they receive for archived.  So what a primary had not archived when it was
  * replaced would be missing in the archive for good, and with it every restore
- * to a later moment.  The former primary hands it in as a standby: from its
- * own pg_wal, or, since a rewind takes that away, from copies in the state
- * directory.
+ * to a later moment.  The new primary hands in what it has of that (archive_frontier.c).
+ * The former primary hands in the rest as a standby: from its own pg_wal, or,
+ * since a rewind takes that away, from copies in the state directory.
  *
  * And timeline numbers that the cluster left out.  A restore looks for the
  * latest timeline number by number, up to the first without a history in the
@@ -22,9 +22,9 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogarchive.h"
+#include "access/xlogrecovery.h"
 #include "lib/stringinfo.h"
 #include "pgstat.h"
-#include "postmaster/pgarch.h"
 #include "storage/ipc.h"
 #include "storage/pmsignal.h"
 #include "utils/guc.h"
@@ -32,6 +32,8 @@
 #include "utils/timestamp.h"
 
 #include "assistant/archive_backlog.h"
+#include "assistant/archive_frontier.h"
+#include "assistant/assistant.h"
 #include "base/clock.h"
 #include "base/files.h"
 #include "base/shell_command.h"
@@ -41,24 +43,10 @@
 #include "wal/archive_status.h"
 #include "wal/timeline_history.h"
 
-#define STATUS_DIRECTORY XLOGDIR "/archive_status"
-#define READY ".ready"
-#define LOOK_EVERY_MS 10000
+#define RETRY_MS 10000
 #define END_LOOK_MS 10
 #define PAUSE_LIMIT_MS 640000 /* after failures */
 #define WAITS_TOO_LONG_S 300  /* a command may hang, or be empty, without an error */
-
-/* The file that an entry "name.ready" of archive_status stands for; false: it is something else. */
-static bool
-file_of(const char *entry, char *name, size_t size)
-{
-	size_t length = strlen(entry);
-
-	if (length <= strlen(READY) || length - strlen(READY) >= size || strcmp(entry + length - strlen(READY), READY) != 0)
-		return false;
-	strlcpy(name, entry, length - strlen(READY) + 1);
-	return true;
-}
 
 static struct
 {
@@ -66,14 +54,10 @@ static struct
 	char name[MAXFNAMELEN]; /* what is handed in */
 	char path[MAXPGPATH];
 	bool is_copy;
-	bool is_unused; /* the placeholder of a number that was left out */
+	bool is_inherited;
 	int64 next_ms;
 	int failures; /* one after the other */
-	TimestampTz failing_since;
 } handing;
-
-/* Unused timeline numbers are looked for after each promotion, until none is left. */
-static bool may_lack_numbers = true;
 
 static bool
 is_without_archiver(void)
@@ -85,13 +69,13 @@ int
 pgr_archive_backlog_count(void)
 {
 	char name[MAXFNAMELEN];
-	int files = 0;
+	int files = pgr_assistant != NULL ? pg_atomic_read_u32(&pgr_assistant->doubtful_files) : 0;
 
 	pgr_file_foreach (copy, PGR_BACKLOG_DIRECTORY, NULL)
 		files += IsXLogFileName(copy.name);
 	if (is_without_archiver())
-		pgr_file_foreach (entry, STATUS_DIRECTORY, NULL)
-			files += file_of(entry.name, name, sizeof(name));
+		pgr_file_foreach (entry, PGR_STATUS_DIRECTORY, NULL)
+			files += pgr_archive_status_is(entry.name, PGR_READY, name);
 	return files;
 }
 
@@ -109,8 +93,8 @@ pgr_archiver_keeps_up(char *value, size_t value_size, char *why, size_t why_size
 	snprintf(value, value_size, XLogArchiveMode == ARCHIVE_MODE_OFF ? "off" : "by the primary");
 	if (XLogArchiveMode == ARCHIVE_MODE_OFF || is_without_archiver())
 		return true;
-	pgr_file_foreach (entry, STATUS_DIRECTORY, NULL)
-		if (file_of(entry.name, name, sizeof(name)) && stat(entry.path, &status) == 0)
+	pgr_file_foreach (entry, PGR_STATUS_DIRECTORY, NULL)
+		if (pgr_archive_status_is(entry.name, PGR_READY, name) && stat(entry.path, &status) == 0)
 			since = files++ == 0 ? status.st_mtime : Min(since, status.st_mtime);
 	snprintf(value, value_size, "%d files wait", files);
 	if (files == 0 || (!fails && time(NULL) - since < WAITS_TOO_LONG_S))
@@ -120,27 +104,6 @@ pgr_archiver_keeps_up(char *value, size_t value_size, char *why, size_t why_size
 			 fails ? "archive_command fails" : "the archive does not keep up", files,
 			 timestamptz_to_str(time_t_to_timestamptz(since)));
 	return false;
-}
-
-XLogRecPtr
-pgr_archive_backlog_begins(void)
-{
-	XLogRecPtr first = InvalidXLogRecPtr;
-	char name[MAXFNAMELEN];
-	TimeLineID timeline;
-	XLogSegNo segment;
-
-	if (!is_without_archiver())
-		return first;
-	pgr_file_foreach (entry, STATUS_DIRECTORY, NULL)
-	{
-		if (!file_of(entry.name, name, sizeof(name)) || !IsXLogFileName(name))
-			continue;
-		XLogFromFileName(name, &timeline, &segment, wal_segment_size);
-		if (XLogRecPtrIsInvalid(first) || segment * wal_segment_size < first)
-			first = segment * wal_segment_size;
-	}
-	return first;
 }
 
 /* This file is the next to be archived, unless an earlier one was found. */
@@ -209,45 +172,37 @@ offer_real_history(void)
 }
 
 static bool
-find_file(void)
+find_file(int64 now)
 {
+	const char *inherited = pgr_frontier_next_file();
 	char *directory = PGR_BACKLOG_DIRECTORY;
 	char name[MAXFNAMELEN];
 
 	handing.name[0] = '\0';
+	handing.is_inherited = inherited != NULL;
+	if (handing.is_inherited)
+	{
+		take_if_earlier(XLOGDIR, inherited);
+		return !IsTLHistoryFileName(inherited) || offer_real_history();
+	}
+	if (now < handing.next_ms)
+		return false;
 	pgr_file_foreach (copy, directory, NULL)
 		if (IsXLogFileName(copy.name))
 			take_if_earlier(directory, copy.name);
 	if (is_without_archiver())
-		pgr_file_foreach (entry, STATUS_DIRECTORY, NULL)
-			if (file_of(entry.name, name, sizeof(name)))
+		pgr_file_foreach (entry, PGR_STATUS_DIRECTORY, NULL)
+			if (pgr_archive_status_is(entry.name, PGR_READY, name))
 				take_if_earlier(XLOGDIR, name);
-	handing.is_unused = handing.name[0] == '\0' && may_lack_numbers && !RecoveryInProgress();
-	if (handing.is_unused && (may_lack_numbers = pgr_archive_status_lacks_number(false, name)))
-		take_if_earlier(XLOGDIR, name);
-	return handing.name[0] != '\0' && (!handing.is_unused || offer_real_history());
+	/* A promotion marks files for its archiver before the recovery has ended. */
+	return handing.name[0] != '\0' && (handing.is_copy || !PromoteIsTriggered()) &&
+		   !pgr_frontier_is_before(handing.name);
 }
 
 static bool
 has_command(void)
 {
-	const char *library = GetConfigOption("archive_library", true, false);
-
-	return XLogArchiveMode != ARCHIVE_MODE_OFF && XLogArchiveCommand != NULL && XLogArchiveCommand[0] != '\0' &&
-		   (library == NULL || library[0] == '\0');
-}
-
-/*
- * A node that nobody has heard of since may have used the number, and archived
- * its history.  Then ours is refused, while the archiver is not.
- */
-static bool
-is_used_after_all(void)
-{
-	if (!handing.is_unused || handing.failures == 0)
-		return false;
-	pgstat_clear_snapshot();
-	return pgstat_fetch_stat_archiver()->last_archived_timestamp > handing.failing_since;
+	return XLogArchivingActive() && XLogArchiveCommand[0] != '\0' && !pgr_archive_has_library();
 }
 
 static void
@@ -255,12 +210,14 @@ settle(int status, int64 now)
 {
 	char how[64];
 
-	if (handing.is_unused && (status == 0 || is_used_after_all()))
+	if (handing.is_inherited)
 	{
-		XLogArchiveForceDone(handing.name);
+		ereport(LOG, (errmsg("pg_replica %s \"%s\" in the place of a former primary",
+							 status == 0 ? "archived" : "could not archive", handing.name),
+					  status == 0 ? 0 : errdetail("The archive may have this file already.")));
 		if (handing.is_copy)
 			(void) unlink(handing.path);
-		handing.failures = 0;
+		pgr_frontier_settle(status == 0);
 		return;
 	}
 	/* The archive may have another promotion's file of this name.  No recovery reads it, and later WAL would wait. */
@@ -270,9 +227,10 @@ settle(int status, int64 now)
 		XLogArchiveForceDone(handing.name);
 		return;
 	}
-	if (status == 0)
+	if (status == 0 || pgr_frontier_vouches_for(handing.name))
 	{
-		ereport(LOG, (errmsg("pg_replica archived \"%s\", which this node had not archived as primary", handing.name)));
+		ereport(LOG, (errmsg("%s archived \"%s\", which this node had not archived as primary",
+							 status == 0 ? "pg_replica" : "a later primary", handing.name)));
 		if (!handing.is_copy)
 			XLogArchiveForceDone(handing.name);
 		else if (unlink(handing.path) != 0)
@@ -282,13 +240,10 @@ settle(int status, int64 now)
 	}
 	pgr_shell_failure(status, how, sizeof(how));
 	if (handing.failures++ == 0)
-	{
-		handing.failing_since = GetCurrentTimestamp();
 		ereport(LOG, (errmsg("pg_replica could not archive \"%s\": %s", handing.path, how),
 					  errdetail("No other server archives this file."),
 					  errhint("It is tried again with archive_command, less and less often.")));
-	}
-	handing.next_ms = now + pgr_clock_backoff(handing.failures - 1, LOOK_EVERY_MS, PAUSE_LIMIT_MS);
+	handing.next_ms = now + pgr_clock_backoff(handing.failures - 1, RETRY_MS, PAUSE_LIMIT_MS);
 }
 
 /* A shutdown waits for the command, as for the archiver's: most commands refuse for ever to replace half a file. */
@@ -310,38 +265,15 @@ static bool
 begin_command(const char *command)
 {
 	bool is_first = !handing.shell.kills_at_exit;
-	bool begun = pgr_shell_begin(&handing.shell, command, false);
+	bool begun;
 
+	/* In that mode pgBackRest takes only the files that are marked for PostgreSQL's archiver. */
+	(void) setenv("PGBACKREST_ARCHIVE_ASYNC", "n", 1);
+	begun = pgr_shell_begin(&handing.shell, command, false);
 	/* These callbacks run in reverse order, so this one comes before the one that kills the command. */
 	if (is_first)
 		before_shmem_exit(await_command, 0);
 	return begun;
-}
-
-/*
- * A promotion archives the last segment of the former timeline as ".partial".  If a promotion in between has done so
- * too, the command may refuse that name for ever, and all later WAL would wait.  No recovery reads such a file.
- */
-static void
-skip_refused_partial_segment(void)
-{
-	const char *name;
-	char ready[MAXPGPATH];
-	TimeLineID former;
-	XLogSegNo segment;
-
-	pgstat_clear_snapshot();
-	name = pgstat_fetch_stat_archiver()->last_failed_wal;
-	if (!IsPartialXLogFileName(name))
-		return;
-	XLogFromFileName(name, &former, &segment, wal_segment_size);
-	StatusFilePath(ready, name, READY);
-	if (GetWALInsertionTimeLine() <= former + 1 || !pgr_file_exists(ready))
-		return;
-	ereport(LOG, (errmsg("pg_replica leaves \"%s\" out of the archive, which has refused it", name),
-				  errdetail("An earlier promotion may have archived a file of this name.")));
-	XLogArchiveForceDone(name);
-	PgArchWakeup();
 }
 
 void
@@ -354,24 +286,13 @@ pgr_archive_backlog_tend(void)
 	if (pgr_shell_has_ended(&handing.shell, &status))
 		settle(status, now);
 	pg_atomic_write_u32(&pgr_restart->assistant_archives, handing.shell.pid != 0);
-	if (handing.shell.pid != 0 || now < handing.next_ms)
-		return;
-	handing.next_ms = now + LOOK_EVERY_MS;
-	if (RecoveryInProgress())
-	{
-		may_lack_numbers = true;
-		if (XLogArchiveMode == ARCHIVE_MODE_ALWAYS)
-			pgr_archive_status_numbers_are_others();
-	}
-	else if (XLogArchiveMode != ARCHIVE_MODE_OFF)
-		skip_refused_partial_segment();
-	if (!pgr_config.valid || !has_command() || !find_file() ||
+	if (RecoveryInProgress() && XLogArchivingAlways())
+		pgr_archive_status_numbers_are_others();
+	if (handing.shell.pid != 0 || !pgr_config.valid || !has_command() || !find_file(now) ||
 		!pgr_shell_fill_in(command, sizeof(command), XLogArchiveCommand, handing.name, handing.path))
 		return;
 	/* Set before the other flag is read, as pgr_archiver_has_halted() does: one sees the other. */
 	pg_atomic_exchange_u32(&pgr_restart->assistant_archives, 1);
-	if (pg_atomic_read_u32(&pgr_restart->archiving_halts) == 0 && begin_command(command))
-		handing.next_ms = now;
-	else
+	if (pg_atomic_read_u32(&pgr_restart->archiving_halts) != 0 || !begin_command(command))
 		pg_atomic_write_u32(&pgr_restart->assistant_archives, 0);
 }

@@ -5,8 +5,6 @@
 #ifndef PGR_UNARCHIVED_H
 #define PGR_UNARCHIVED_H
 
-#include "access/xlogdefs.h"
-
 #include "base/text.h"
 #include "settings/settings.h"
 
@@ -19,11 +17,5 @@ extern int pgr_archive_backlog_count(void);
 
 /* In a backend: false if WAL waits for this server's archiver for too long, and why. */
 extern bool pgr_archiver_keeps_up(char *value, size_t value_size, char *why, size_t why_size);
-
-/*
- * In the assistant: where the earliest WAL begins that a standby has to hand in
- * from its pg_wal; invalid if there is none.
- */
-extern XLogRecPtr pgr_archive_backlog_begins(void);
 
 #endif /* PGR_UNARCHIVED_H */

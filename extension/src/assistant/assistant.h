@@ -16,6 +16,7 @@
 #include "replication/slot.h"
 #include "storage/spin.h"
 
+#include "base/text.h"
 #include "runtime/shared_numbers.h"
 #include "settings/settings.h"
 #include "state/identity.h"
@@ -23,6 +24,7 @@
 
 #define PGR_SLOT_WISHES 32
 #define PGR_COPIED_SLOTS 20 /* slots that belong to no node; further ones get no copies */
+#define PGR_NO_FRONTIER 4	/* in the place of a word of archive_frontier.c: the primary has told none */
 #define PGR_TASK_DETAIL_SIZE 256
 #define PGR_LATER_FILE_SIZE (PGR_IDENTITY_MAX + 64) /* the floor: an identity, and a position in the WAL */
 
@@ -117,6 +119,9 @@ typedef struct PgrAssistantShared
 	uint8 file_content[PGR_LATER_FILE_SIZE];
 
 	/* not under the mutex */
+	pg_atomic_uint64 frontier_to_tell; /* the word of archive_frontier.c for the standbys; 0: there is none yet */
+	pg_atomic_uint64 frontier_heard;   /* the last such word of a primary */
+	pg_atomic_uint32 doubtful_files;   /* inherited segments that the archive lacks, or may have only a part of */
 	pg_atomic_uint32 flush_asked;
 	pg_atomic_uint32 checkpoint_failed;	  /* set by the checkpointer, cleared by the assistant */
 	pg_atomic_uint32 followed;			  /* the timeline that the WAL receiver was last about to receive */
@@ -230,6 +235,14 @@ extern bool pgr_slot_drop(const char *name, char *detail, size_t size);
 
 /* Drops it, also when somebody reads from it. */
 extern bool pgr_slot_give_up(const char *name, char *detail, size_t size);
+
+/* Each slot that keeps this segment or an earlier one is lost, as by max_slot_wal_keep_size. */
+extern bool pgr_slots_invalidate(XLogSegNo last, char *detail, size_t size);
+
+/* This slot keeps WAL for the archive: from the segment "first" on, as far as that is here.  For 0 it is dropped. */
+#define PGR_OWN_SLOT pgr_sprintf(PGR_SLOT_PREFIX "%s", pgr_node_name)
+extern void pgr_slot_keep_own(XLogSegNo first);
+extern XLogSegNo pgr_slot_own_segment(void);
 
 /* In the node worker: the slots of others than nodes, which standbys are to copy; -1: look again later. */
 extern int pgr_slots_to_copy(PgrSlotWish *out);

@@ -14,13 +14,13 @@
 #include "storage/condition_variable.h"
 #include "storage/lwlock.h"
 
-#include "assistant/archive_backlog.h"
 #include "assistant/assistant.h"
 #include "base/clock.h"
 #include "base/files.h"
 #include "base/guard.h"
 #include "settings/settings.h"
 #include "state/node_table.h"
+#include "wal/archive_status.h"
 
 #define READER_ENDS_MS 2000
 
@@ -182,6 +182,30 @@ pgr_slot_give_up(const char *name, char *detail, size_t size)
 	return slot_step(end_reader, name, name, detail, size) && pgr_slot_drop(name, detail, size);
 }
 
+/* PostgreSQL would wait for their readers without a limit. */
+static void
+invalidate_slots(void *argument)
+{
+	XLogSegNo next = *(XLogSegNo *) argument + 1;
+	ReplicationSlot slot;
+
+	for (int i = 0; pgr_slot_next(&i, &slot);)
+	{
+		if (XLogRecPtrIsInvalid(slot.data.restart_lsn) || slot.data.restart_lsn / wal_segment_size >= next)
+			continue;
+		end_reader(NameStr(slot.data.name));
+		if (PgrSlotReader(&ReplicationSlotCtl->replication_slots[i - 1]) != 0)
+			elog(ERROR, "the reader of slot \"%s\" does not end", NameStr(slot.data.name));
+	}
+	PgrInvalidateSlotsBefore(next);
+}
+
+bool
+pgr_slots_invalidate(XLogSegNo last, char *detail, size_t size)
+{
+	return pgr_guarded(invalidate_slots, &last, detail, size);
+}
+
 bool
 pgr_slot_next(int *index, ReplicationSlot *copy)
 {
@@ -278,27 +302,36 @@ pgr_slots_of_voters(char names[][PGR_NAME_SIZE], int *n)
 	return majority;
 }
 
-/*
- * Postgres takes the WAL on a standby for archived.  So a slot with the name of this
- * node keeps the WAL that it has not archived as the primary.
- */
-static int
-wish_for_own(PgrSlotWish *wishes, int n)
+XLogSegNo
+pgr_slot_own_segment(void)
 {
-	XLogRecPtr begin = pgr_archive_backlog_begins();
+	const ReplicationSlot *slot = SearchNamedReplicationSlot(PGR_OWN_SLOT, true);
 
-	if (XLogRecPtrIsInvalid(begin) || n >= PGR_SLOT_WISHES)
-		return n;
-	wishes[n] = (PgrSlotWish){.restart_lsn = begin, .keeps_old = true};
-	snprintf(wishes[n].name, sizeof(wishes[n].name), PGR_SLOT_PREFIX "%s", pgr_node_name);
-	return n + 1;
+	return slot == NULL || PgrSlotIsLost(slot) ? 0 : slot->data.restart_lsn / wal_segment_size;
+}
+
+void
+pgr_slot_keep_own(XLogSegNo first)
+{
+	PgrSlotWish wish = {.restart_lsn = first * wal_segment_size};
+	XLogSegNo kept = pgr_slot_own_segment();
+	char detail[PGR_TASK_DETAIL_SIZE];
+
+	strlcpy(wish.name, PGR_OWN_SLOT, sizeof(wish.name));
+	if (first != 0 && (kept == 0 || kept > first))
+		pgr_file_foreach (entry, XLOGDIR, NULL)
+			wish.keeps_old |= pgr_archive_status_segment(entry.name, NULL) == first;
+	if (((first == 0 || wish.keeps_old) && SearchNamedReplicationSlot(wish.name, true) != NULL &&
+		 !pgr_slot_drop(wish.name, detail, sizeof(detail))) ||
+		(first != 0 && !pgr_slot_ensure(&wish, detail, sizeof(detail))))
+		ereport(LOG, (errmsg("pg_replica could not keep WAL for the archive: %s", detail)));
+	mark_slot(wish.name);
 }
 
 /*
  * pgr_slots_arrange
  *		In the assistant: the wished ones exist and are where they should be,
  *		and others of ours do not.  False: "detail" says what went wrong last.
- *		"wishes" has room for PGR_SLOT_WISHES.
  */
 bool
 pgr_slots_arrange(PgrSlotWish *wishes, int n, char *detail, size_t size)
@@ -306,11 +339,10 @@ pgr_slots_arrange(PgrSlotWish *wishes, int n, char *detail, size_t size)
 	ReplicationSlot slot;
 	bool good = true;
 
-	n = wish_for_own(wishes, n);
 	detail[0] = '\0';
 	for (int i = 0; pgr_slot_next(&i, &slot);)
 	{
-		bool stays = !pgr_slot_is_ours(&slot);
+		bool stays = !pgr_slot_is_ours(&slot) || strcmp(NameStr(slot.data.name), PGR_OWN_SLOT) == 0;
 
 		for (int k = 0; k < n; k++)
 			stays = stays || strcmp(wishes[k].name, NameStr(slot.data.name)) == 0;

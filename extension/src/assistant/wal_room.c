@@ -1,14 +1,15 @@
 /*
  * assistant/wal_room.c
- *		WAL that is kept for nodes that are away or slow does not fill the disk.
+ *		WAL that is kept for nodes, readers of slots or the archive does not fill the disk.
  *
- * max_slot_wal_keep_size bounds it, by default to a part of the disk
- * (settings/settings.c).  But the disk may hold other things too, and a server
- * that cannot write WAL is lost, while a node that missed some is only cloned.
- * So when room becomes short, the core chooses a slot to give up (WalRoom.java).
+ * max_slot_wal_keep_size is one limit for all slots.  But a node that misses WAL is only cloned, while the archive and
+ * a user's slot cannot get it back.  So unless it is set, a node's slot has a bound, and the others keep what the disk
+ * has room for.  When room becomes short all the same, the core chooses a slot to give up (WalRoom.java).
  */
 #include "postgres.h"
 #include "base/compat.h"
+
+#include <sys/stat.h>
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
@@ -17,14 +18,16 @@
 #include "postmaster/bgwriter.h"
 #include "replication/slot.h"
 
-#include "assistant/archive_backlog.h"
+#include "assistant/archive_frontier.h"
 #include "assistant/assistant.h"
 #include "assistant/wal_room.h"
 #include "base/clock.h"
 #include "base/control_file.h"
 #include "base/disk_space.h"
+#include "base/files.h"
 #include "base/guard.h"
 #include "base/text.h"
+#include "remote/other_cluster.h"
 #include "settings/settings.h"
 #include "state/shared_memory.h"
 #include "state/wake.h"
@@ -33,6 +36,22 @@
 #define MEGABYTE (UINT64CONST(1024) * 1024)
 
 #define OFTEN_MS 200
+#define GIVE_UP_EVERY_MS 1000
+#define MEASURE_EVERY_MS 600000
+#define NODE_BOUND (10 * 1024 * MEGABYTE)
+
+#define limit_is_set() (pgr_find_setting("max_slot_wal_keep_size")->source > PGC_S_DYNAMIC_DEFAULT)
+#define end_of_wal() (RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : GetFlushRecPtr(NULL))
+
+/* Who keeps the oldest WAL.  To give up anybody else's would remove nothing. */
+typedef struct Keeper
+{
+	char slot[NAMEDATALEN]; /* empty: the archive */
+	bool is_node;			/* of this cluster, or of one that follows it */
+	bool connected;
+	XLogSegNo segment;
+	uint64 kept, limit;
+} Keeper;
 
 static struct
 {
@@ -66,8 +85,7 @@ pgr_wal_room_is_short(int segments)
 static PgrRoomLook
 look_at_room(const PgrDiskSpace *disk)
 {
-	XLogRecPtr end = RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : GetFlushRecPtr(NULL);
-	char *own = pgr_sprintf(PGR_SLOT_PREFIX "%s", pgr_node_name);
+	XLogRecPtr end = end_of_wal();
 	PgrRoomLook look = {pgr_now_ms(), disk->available, least_room(disk), wal_segment_size};
 	ReplicationSlot slot;
 
@@ -78,7 +96,7 @@ look_at_room(const PgrDiskSpace *disk)
 		bool copied = RecoveryInProgress() && pgr_slot_is_copied(NameStr(slot.data.name));
 
 		/* The slot with this node's own name keeps WAL for the archive. */
-		if (!(copied || pgr_slot_is_ours(&slot)) || strcmp(NameStr(slot.data.name), own) == 0 ||
+		if (!(copied || pgr_slot_is_ours(&slot)) || strcmp(NameStr(slot.data.name), PGR_OWN_SLOT) == 0 ||
 			XLogRecPtrIsInvalid(begin) || begin >= end)
 			continue;
 		*kept = (PgrKeptWal){.bytes = end - begin, .connected = PgrSlotReader(&slot) != 0};
@@ -179,7 +197,6 @@ remove_old_wal(void *argument)
 	if (XLogRecPtrIsInvalid(end) || end <= kept || !pgr_control_read(XLOG_CONTROL_FILE, &control))
 		return;
 	first = Min(Min(end - kept, oldest_of_slots(end)), control.checkPointCopy.redo);
-	first = Min(first, or_end(pgr_archive_backlog_begins(), end));
 	first = Min(first, or_end(PgrOldestUnsummarized(), end));
 	files = pgr_archive_status_remove_archived(first, NULL);
 	if (files == 0)
@@ -187,6 +204,107 @@ remove_old_wal(void *argument)
 	pg_atomic_write_u64(&room->removed, first / wal_segment_size - 1);
 	ereport(LOG, (errmsg("pg_replica removed %d files of WAL that nobody needs any more, since room is short in \"%s\"",
 						 files, XLOGDIR)));
+}
+
+/* A clone is made beside the old data.  One that would not fit anyway needs no room. */
+static uint64
+room_for_clone(uint64 spare)
+{
+	static int64 measure_ms = 0;
+	static uint64 bytes;
+	struct stat data, wal;
+
+	if (stat("base", &data) != 0 || stat(XLOGDIR, &wal) != 0 || data.st_dev != wal.st_dev)
+		return 0;
+	if (pgr_now_ms() >= measure_ms)
+	{
+		bytes = pgr_file_tree_size("base");
+		measure_ms = pgr_now_ms() + MEASURE_EVERY_MS;
+	}
+	return bytes < spare ? bytes : 0;
+}
+
+static uint64
+limit_by_room(const PgrDiskSpace *disk, uint64 kept, uint64 bound)
+{
+	uint64 least = least_room(disk), spare = disk->available, limit;
+
+	pgr_file_foreach (entry, XLOGDIR, NULL)
+		spare += IsXLogFileName(entry.name) ? wal_segment_size : 0;
+	spare -= Min(spare, least);
+	limit = Min(bound, spare);
+	/* Far below its limit, a slot is not worth measuring the data. */
+	if (kept > limit / 3)
+		limit = Max(limit, spare - Min(spare, Min(max_wal_size_mb * MEGABYTE, disk->size / 8) + room_for_clone(spare)));
+	/* A standby gives up before its primary.  A slot that keeps little is not to blame for a full disk. */
+	return Max(limit - Min(limit, RecoveryInProgress() ? least / 2 : 0), wal_keep_size_mb * MEGABYTE + least / 2);
+}
+
+/* True if it has used two thirds of its limit. */
+static bool
+find_keeper(const PgrDiskSpace *disk, Keeper *out)
+{
+	XLogRecPtr end = end_of_wal();
+	XLogSegNo ready = XLogArchivingActive() ? pgr_archive_status_first(PGR_READY, NULL) : 0;
+	uint64 bound = Min(NODE_BOUND, disk->size / 3);
+	ReplicationSlot slot;
+
+	*out = (Keeper){.segment = ready != 0 ? Min(ready, end / wal_segment_size) : end / wal_segment_size};
+	for (int i = 0; pgr_slot_next(&i, &slot);)
+	{
+		const char *name = strcmp(NameStr(slot.data.name), PGR_OWN_SLOT) == 0 ? "" : NameStr(slot.data.name);
+		XLogSegNo segment = slot.data.restart_lsn / wal_segment_size;
+		bool follows = SlotIsPhysical(&slot) && strncmp(name, PGR_FOLLOWER_PREFIX, strlen(PGR_FOLLOWER_PREFIX)) == 0;
+
+		if (segment == 0 || PgrSlotIsLost(&slot) || segment > out->segment ||
+			(segment == out->segment && !out->is_node))
+			continue;
+		*out =
+			(Keeper){"", name[0] != '\0' && (follows || pgr_slot_is_ours(&slot)), PgrSlotReader(&slot) != 0, segment};
+		strlcpy(out->slot, name, sizeof(out->slot));
+	}
+	out->kept = end - out->segment * wal_segment_size;
+	if (out->kept < 2 * (uint64) wal_segment_size ||
+		(limit_is_set() && (out->slot[0] != '\0' || max_slot_wal_keep_size_mb < 0)))
+		return false;
+	/* PostgreSQL, too, applies its limit only at a checkpoint, so a burst of WAL costs no standby its slot. */
+	out->limit = out->is_node ? bound + (end - Min(GetRedoRecPtr(), end)) : limit_by_room(disk, out->kept, bound);
+	return out->kept > out->limit / 3 * 2;
+}
+
+#define keeper_words(keeper) ((keeper).slot[0] == '\0' ? "the archive" : pgr_sprintf("slot \"%s\"", (keeper).slot))
+
+/* A reader that finds no slot may make a new one, and miss rows without an error.  So a user's slot is not dropped. */
+static void
+enforce_limit(const PgrDiskSpace *disk)
+{
+	static int64 next_ms = 0;
+	char problem[PGR_TASK_DETAIL_SIZE];
+	bool standby = RecoveryInProgress();
+	bool waits;
+	Keeper over;
+
+	if (!find_keeper(disk, &over))
+		return;
+	pgr_assistant_turn_within(OFTEN_MS);
+	/* A standby cannot remove what follows its last restartpoint. */
+	if (over.kept <= over.limit || pgr_now_ms() < next_ms ||
+		(standby && over.segment >= GetRedoRecPtr() / wal_segment_size))
+		return;
+	next_ms = pgr_now_ms() + GIVE_UP_EVERY_MS;
+	ereport(LOG, (errmsg("pg_replica gives up " UINT64_FORMAT " MB of WAL that this server keeps for %s: %s",
+						 over.kept / MEGABYTE, keeper_words(over),
+						 over.is_node ? "its node is cloned, unless it can catch up from the archive"
+									  : "the disk of pg_wal has no more room for it")));
+	waits = over.is_node && over.connected && !standby;
+	if (over.slot[0] == '\0')
+		pgr_frontier_give_up();
+	/* A standby would make the slot anew where it was, if the WAL were still there. */
+	if (((over.slot[0] != '\0' || (standby && !limit_is_set())) &&
+		 !pgr_slots_invalidate(over.segment, problem, sizeof(problem))) ||
+		(standby && !pgr_guarded(remove_old_wal, NULL, problem, sizeof(problem))) ||
+		!pgr_guarded(remove_wal, &waits, problem, sizeof(problem)))
+		ereport(LOG, (errmsg("pg_replica could not remove that WAL: %s", problem)));
 }
 
 XLogSegNo
@@ -206,6 +324,7 @@ pgr_wal_room_tend(void)
 	if (!pgr_disk_space(XLOGDIR, &disk))
 		return;
 	pg_atomic_write_u32(&room->promotion_fits, disk.available >= 2 * (uint64) wal_segment_size);
+	enforce_limit(&disk);
 	tell_core(&disk);
 	if (disk.available < least_room(&disk) && RecoveryInProgress() &&
 		!pgr_guarded(remove_old_wal, NULL, problem, sizeof(problem)))
@@ -223,7 +342,7 @@ pgr_wal_room_for_promotion(void)
 static uint64
 kept_by_slots(void)
 {
-	XLogRecPtr end = RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : GetFlushRecPtr(NULL);
+	XLogRecPtr end = end_of_wal();
 
 	return end - oldest_of_slots(end);
 }
@@ -232,9 +351,8 @@ kept_by_slots(void)
 static bool
 slots_may_keep_too_much(const PgrDiskSpace *disk)
 {
-	return max_slot_wal_keep_size_mb < 0 ||
-		   (pgr_find_setting("max_slot_wal_keep_size")->source > PGC_S_DYNAMIC_DEFAULT &&
-			max_slot_wal_keep_size_mb * MEGABYTE > disk->available + kept_by_slots());
+	return limit_is_set() &&
+		   (max_slot_wal_keep_size_mb < 0 || max_slot_wal_keep_size_mb * MEGABYTE > disk->available + kept_by_slots());
 }
 
 bool
@@ -243,6 +361,7 @@ pgr_wal_room_is_enough(char *value, size_t value_size, char *why, size_t why_siz
 	PgrDiskSpace disk;
 	PgrRoomLook look;
 	PgrKeptWal keeper = {0};
+	Keeper near;
 
 	why[0] = '\0';
 	snprintf(value, value_size, "unknown");
@@ -254,7 +373,10 @@ pgr_wal_room_is_enough(char *value, size_t value_size, char *why, size_t why_siz
 	for (int i = 0; i < look.n_slots; i++)
 		if (look.slots[i].bytes > keeper.bytes)
 			keeper = look.slots[i];
-	if (disk.available < least_room(&disk) && keeper.bytes > 0)
+	if (find_keeper(&disk, &near) && !near.is_node)
+		snprintf(why, why_size, UINT64_FORMAT " MB of WAL are kept for %s, and are given up at " UINT64_FORMAT " MB",
+				 near.kept / MEGABYTE, keeper_words(near), near.limit / MEGABYTE);
+	else if (disk.available < least_room(&disk) && keeper.bytes > 0)
 		snprintf(why, why_size,
 				 "the disk of pg_wal is nearly full; slot \"%s\" keeps " UINT64_FORMAT " MB for a node that is %s",
 				 keeper.name, keeper.bytes / MEGABYTE, keeper.connected ? "behind" : "away");

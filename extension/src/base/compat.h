@@ -282,6 +282,13 @@ pgr_find_setting(const char *name)
 	(XLogRecPtrIsInvalid((slot)->data.restart_lsn) && !XLogRecPtrIsInvalid((slot)->data.invalidated_at))
 #endif
 
+#if PG_VERSION_NUM >= 160000
+#define PgrInvalidateSlotsBefore(segment) \
+	InvalidateObsoleteReplicationSlots(RS_INVAL_WAL_REMOVED, segment, InvalidOid, InvalidTransactionId)
+#else
+#define PgrInvalidateSlotsBefore(segment) InvalidateObsoleteReplicationSlots(segment)
+#endif
+
 /* Is it a copy of one on the primary, kept up to date for a failover? */
 #if PG_VERSION_NUM >= 170000
 #define PgrSlotIsSynced(slot) ((slot)->data.synced)

@@ -18,6 +18,7 @@
 #include "utils/guc.h"
 
 #include "assistant/archive_backlog.h"
+#include "assistant/archive_frontier.h"
 #include "assistant/assistant.h"
 #include "assistant/wal_room.h"
 #include "base/clock.h"
@@ -161,10 +162,16 @@ report_unarchived(PgrReport *to)
 
 	pgr_check_judge(
 		to, "unarchived WAL", files == 0 ? "none" : psprintf("%d files", files), files == 0,
-		"this node had not archived it as primary, and it is missing in the archive until archive_command takes it",
+		"a former primary had not archived it, and it is missing in the archive until archive_command takes it",
 		psprintf("See the server log. With archive_library: bring them into the archive from pg_wal and "
 				 "from \"%s\", and remove those there.",
 				 PGR_BACKLOG_DIRECTORY));
+	if (XLogArchivingActive() && !RecoveryInProgress())
+		pgr_check_judge(to, "archive gap", "", !pgr_file_exists(PGR_GAP_FILE),
+						"a new base backup is needed: WAL may be missing or partial in the archive, and a restore "
+						"from an older backup would end there without an error",
+						"Take a base backup from this primary. After a backup from a standby, remove \"" PGR_GAP_FILE
+						"\" here.");
 }
 
 /* A check in another module: it gives the row's value and, if it is false, the problem. */
@@ -409,8 +416,9 @@ pgr_check_report_all(PgrReport *to)
 		report_unread_slots(to);
 		report_idle_slots(to);
 		report_judgement(to, "disk of pg_wal", pgr_wal_room_is_enough,
-						 "Make room, start the node that is away or take it out with pg_replica.remove_node(), or set "
-						 "max_slot_wal_keep_size to less than the disk holds.");
+						 "Make room, repair the archive, start the slot's reader or drop the slot, start the node that "
+						 "is away or take it out with pg_replica.remove_node(), or set max_slot_wal_keep_size to less "
+						 "than the disk holds.");
 		report_judgement(to, "disk of state_dir", pgr_state_disk_has_room,
 						 "Make room on the disk of pg_replica.state_dir.");
 		report_judgement(to, "disks of tablespaces", pgr_disk_tablespaces_have_room,
@@ -435,6 +443,7 @@ pgr_check_report_all(PgrReport *to)
 		report_rewound(to);
 		report_unarchived(to);
 		report_archiving(to);
+		pgr_report_archive_program(to);
 	}
 	for (int i = 0; pgr_node_name != NULL && i < lengthof(settings); i++)
 	{

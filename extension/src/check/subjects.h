@@ -14,6 +14,9 @@ extern void pgr_report_load(PgrReport *to);
 /* check/check_limits.c: limits that are passed, and settings that nobody knows. */
 extern void pgr_report_limits(PgrReport *to);
 
+/* check/archive_program.c: a standby that could not run archive_command. */
+extern void pgr_report_archive_program(PgrReport *to);
+
 /* check/check_cpu.c: a CPU limit that has throttled this server. */
 extern void pgr_report_cpu(PgrReport *to);
 

@@ -54,7 +54,7 @@ static const char *const notes[][2] = {
 	{SLOTS "NOT active AND slot_type = 'physical' AND " IS_STANDBY,
 	 "Nothing will advance these slots. Drop them here; the cluster makes its own copies of the primary's slots"},
 	{SLOTS "EXISTS (" SETTINGS "name = 'max_slot_wal_keep_size' AND source = 'default')",
-	 "Unless you set max_slot_wal_keep_size, these slots will keep 10 GB of WAL at most, and less on a small disk"},
+	 "Unless you set max_slot_wal_keep_size, these slots will lose their WAL before it fills the disk"},
 #if PG_VERSION_NUM >= 170000
 	{SLOTS "failover AND NOT " IS_STANDBY,
 	 "Unless sync_replication_slots and hot_standby_feedback are on for all servers, this one too, a change of the "

@@ -5,6 +5,7 @@
  */
 #include "postgres.h"
 
+#include "access/xlog.h"
 #include "access/xlogrecovery.h"
 #include "utils/wait_event.h"
 #include "utils/timestamp.h"
@@ -148,20 +149,30 @@ pgr_loop_tell_handover(PgrLoop *loop)
 /*
  * Readers move these slots all the time, so their positions are told only now and then.  A standby that begins to
  * stream is told at once: after a rewind or clone it has no copies, and may be promoted in a moment.
+ * The archive's frontier goes with them as soon as it moves, under the name of a node's slot, which nobody copies.
  */
 void
 pgr_loop_tell_slots(PgrLoop *loop, int64 now)
 {
-	PgrSlotWish slots[PGR_COPIED_SLOTS];
+	static uint64 frontier_told = 0;
+	uint64 frontier = pg_atomic_read_u64(&pgr_assistant->frontier_to_tell);
+	PgrSlotWish slots[PGR_COPIED_SLOTS + 1];
 	int n;
 
 	if (loop->broken || loop->seen.phase != PGR_POSTGRES_PRIMARY ||
-		(now < loop->slots_told_ms + SLOTS_EVERY_MS && loop->n_slots_told == loop->seen.n_slots &&
-		 loop->n_receivers_told == loop->seen.n_receivers))
+		(XLogArchiveMode == ARCHIVE_MODE_ON && frontier == 0) ||
+		(now < loop->slots_told_ms + SLOTS_EVERY_MS && frontier_told == frontier &&
+		 loop->n_slots_told == loop->seen.n_slots && loop->n_receivers_told == loop->seen.n_receivers))
 		return;
 	n = pgr_slots_to_copy(slots);
 	if (n < 0)
 		return;
+	if (frontier != 0)
+	{
+		slots[n] = (PgrSlotWish){.restart_lsn = frontier};
+		strlcpy(slots[n++].name, PGR_OWN_SLOT, PGR_NAME_SIZE);
+	}
+	frontier_told = frontier;
 	loop->slots_told_ms = now;
 	loop->n_slots_told = loop->seen.n_slots;
 	loop->n_receivers_told = loop->seen.n_receivers;

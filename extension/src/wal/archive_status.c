@@ -21,6 +21,47 @@
 
 #define MOST_NUMBERS 100 /* at one go */
 
+bool
+pgr_archive_status_is(const char *entry, const char *ending, char *name)
+{
+	const char *dot = strrchr(entry, '.');
+
+	if (dot == NULL || strcmp(dot, ending) != 0 || dot - entry >= MAXFNAMELEN)
+		return false;
+	strlcpy(name, entry, dot - entry + 1);
+	return true;
+}
+
+XLogSegNo
+pgr_archive_status_segment(const char *name, TimeLineID *timeline)
+{
+	XLogSegNo segment = 0;
+	TimeLineID unused;
+
+	if (IsXLogFileName(name))
+		XLogFromFileName(name, timeline != NULL ? timeline : &unused, &segment, wal_segment_size);
+	return segment;
+}
+
+XLogSegNo
+pgr_archive_status_first(const char *ending, Bitmapset **timelines)
+{
+	XLogSegNo first = 0, segment;
+	char name[MAXFNAMELEN];
+	TimeLineID timeline;
+
+	pgr_file_foreach (entry, PGR_STATUS_DIRECTORY, NULL)
+	{
+		if (!pgr_archive_status_is(entry.name, ending, name) ||
+			(segment = pgr_archive_status_segment(name, &timeline)) == 0)
+			continue;
+		first = first == 0 ? segment : Min(first, segment);
+		if (timelines != NULL)
+			*timelines = bms_add_member(*timelines, timeline);
+	}
+	return first;
+}
+
 static bool
 has_status(const char *name, const char *ending)
 {

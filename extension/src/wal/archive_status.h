@@ -6,6 +6,21 @@
 #define PGR_ARCHIVED_H
 
 #include "access/xlogdefs.h"
+#include "nodes/bitmapset.h"
+
+#define PGR_STATUS_DIRECTORY XLOGDIR "/archive_status"
+#define PGR_READY ".ready"
+#define PGR_INHERITED ".inherited" /* the assistant archives the file, and not the archiver */
+#define pgr_archive_status_path(name, ending) pgr_sprintf(PGR_STATUS_DIRECTORY "/%s%s", name, ending)
+
+/* Whether an entry of that directory has this ending; "name", of MAXFNAMELEN, is then the file that it stands for. */
+extern bool pgr_archive_status_is(const char *entry, const char *ending, char *name);
+
+/* The number of the segment with this name, or 0 for another file.  "timeline" may be NULL. */
+extern XLogSegNo pgr_archive_status_segment(const char *name, TimeLineID *timeline);
+
+/* The first segment with this status, or 0.  The timelines of all such are added to the set, unless it is NULL. */
+extern XLogSegNo pgr_archive_status_first(const char *ending, Bitmapset **timelines);
 
 /*
  * The next timeline number that the cluster left out, and whose placeholder is

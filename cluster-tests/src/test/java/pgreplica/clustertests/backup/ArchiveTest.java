@@ -46,12 +46,15 @@ class ArchiveTest {
                 .set("min_wal_size", "32MB").start()) {
             var former = cluster.awaitPrimary();
             var segments = fillSegments(former);
+            var end = former.sql("select pg_current_wal_lsn() - (pg_current_wal_lsn() - '0/0') % bytes_per_wal_segment "
+                    + "from pg_control_init()").single();
             Await.condition("check() names the archive before a disk is full", LIMIT,
                     () -> former.sql("select problem from pg_replica.check() where setting = 'archiving' and not ok")
                             .column(0)
                             .stream().anyMatch(problem -> problem.startsWith("archive_command fails: ")),
                     former::describe);
             cluster.others(former).forEach(standby -> Checks.awaitReceived(standby, former));
+            cluster.others(former).forEach(ArchiveTest::leaveItToTheFormerPrimary);
             former.sql("select pg_replica.failover()");
             var next = cluster.awaitPrimaryOtherThan(former);
             cluster.awaitWhole();
@@ -62,7 +65,9 @@ class ArchiveTest {
                     () -> former.sql("select to_regclass('later') is not null").single().equals("t"), former::describe);
             Checks.checkpoint(former);
             awaitArchived(cluster, former, segments, openArchive(cluster, former));
-            Await.condition("no more WAL is kept than needed", LIMIT, () -> ownSlots(former).equals("0"),
+            Await.condition("no more WAL is kept than needed", LIMIT,
+                    () -> former.sql("select count(*) from pg_replication_slots where slot_name = 'pg_replica_"
+                            + former + "' and restart_lsn < '" + end + "'").single().equals("0"),
                     former::describe);
         }
     }
@@ -76,6 +81,7 @@ class ArchiveTest {
             var former = cluster.awaitPrimary();
             var segments = fillSegments(former);
             cluster.awaitWhole();
+            cluster.others(former).forEach(ArchiveTest::leaveItToTheFormerPrimary);
             former.sql("select pg_replica.failover()");
             cluster.awaitPrimaryOtherThan(former);
             cluster.awaitWhole();
@@ -96,6 +102,12 @@ class ArchiveTest {
         }
     }
 
+    /** A new primary with archive_library archives nothing in the place of the former one. */
+    private static void leaveItToTheFormerPrimary(Node node) {
+        node.reconfigure(Map.of("archive_library", "basic_archive", "archive_command", ""));
+        node.sql("select pg_reload_conf()");
+    }
+
     private static String ownSlots(Node node) {
         return node.sql("select count(*) from pg_replication_slots where slot_name = 'pg_replica_" + node + "'")
                 .single();
@@ -106,10 +118,12 @@ class ArchiveTest {
     @Guards({P4, P11})
     @Tag("turn")
     void aFormerPrimaryThatIsRewoundArchivesWhatItHadNot() throws IOException {
-        try (var cluster = Cluster.of(3).set("archive_mode", "on").set("archive_command", "false").start()) {
+        try (var cluster = Cluster.of(3).syncMode("off").set("archive_mode", "on").set("archive_command", "false")
+                .start()) {
             var former = cluster.awaitPrimary();
             var segments = fillSegments(former);
             cluster.awaitWhole();
+            cluster.others(former).forEach(ArchiveTest::leaveItToTheFormerPrimary);
             Checks.commitUnreplicated(former, 20);
             former.kill();
             cluster.awaitPrimaryOtherThan(former);
@@ -201,9 +215,7 @@ class ArchiveTest {
             second.kill();
             var third = cluster.awaitPrimaryOtherThan(second);
             assertThat(third.files().data().resolve("pg_wal").resolve(name)).content().contains("placeholder");
-            Await.condition("the number is handed in", LIMIT,
-                    () -> Files.exists(third.files().data().resolve("pg_wal/archive_status/" + name + ".done")),
-                    third::describe);
+            third.awaitLog("pg_replica archived \"" + name, 0, LIMIT);
             assertThat(archive.resolve(name)).content().isEqualTo(real);
         }
     }
@@ -249,7 +261,7 @@ class ArchiveTest {
                     .anyMatch(name -> name.contains(".partial"));
             var archive = Files.createDirectory(second.files().home().resolve("archive"));
             Account.forServers().own(archive);
-            second.reconfigure(
+            Quorums.reconfigure(cluster,
                     Map.of("archive_command", "case %f in *.partial) false;; *) cp %p " + archive + ";; esac"));
             second.restart();
             awaitArchived(cluster, second, segments, archive);
@@ -283,7 +295,7 @@ class ArchiveTest {
     private static Path openArchive(Cluster cluster, Node node) throws IOException {
         var archive = Files.createDirectory(node.files().home().resolve("archive"));
         Account.forServers().own(archive);
-        Quorums.reconfigure(cluster, Map.of("archive_command",
+        Quorums.reconfigure(cluster, Map.of("archive_library", "", "archive_command",
                 "test ! -e " + archive + "/%f && cp %p " + archive + "/%f"));
         return archive;
     }

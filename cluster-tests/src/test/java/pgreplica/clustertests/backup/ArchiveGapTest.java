@@ -1,0 +1,326 @@
+package pgreplica.clustertests.backup;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P4;
+import static pgreplica.harness.Await.LIMIT;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+import pgreplica.clustertests.differential.DifferentialTools;
+import pgreplica.clustertests.support.Checks;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Quorums;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.Node;
+import pgreplica.harness.run.Account;
+import pgreplica.harness.run.Exec;
+
+/**
+ * The last backup and the archive restore every commit of a new primary without the former one, or check() asks for a
+ * new backup.
+ */
+@Tag("cluster")
+class ArchiveGapTest {
+    private static final String ARCHIVE = "../../archive";
+    private static final String OUTAGE = "outage";
+    private static final String SLOW = "slow";
+    private static final String GAP = "archive gap";
+
+    @Test
+    @Guards({P4, P11})
+    void aNewPrimaryArchivesWhatTheLostOneHadNot() throws IOException {
+        try (var cluster = withArchive(3)) {
+            var former = cluster.awaitPrimary();
+            var backup = baseBackup(cluster, former);
+            awaitQuietArchive(cluster, former);
+            var slow = Files.createFile(former.files().home().resolve(SLOW));
+            commitSegments(cluster, former);
+            former.kill();
+            var next = cluster.awaitPrimaryOtherThan(former);
+            commitSegments(cluster, next);
+            awaitWholeArchive(cluster, next);
+            assertRestoresAll(cluster, next, backup, "cp " + archive(cluster) + "/%f %p");
+
+            // The command refuses all that the former primary still has to archive.
+            Files.delete(slow);
+            former.start().awaitStreaming(LIMIT);
+            awaitWholeArchive(cluster, former);
+        }
+    }
+
+    /** The second primary archives nothing, not even its history, and checkpoints would remove all that is older. */
+    @Test
+    @Guards({P4, P11})
+    @Tag("turn")
+    void anOutageOutlastsTwoPrimaries() throws IOException {
+        try (var cluster = withArchive(5)) {
+            var primary = cluster.awaitPrimary();
+            var first = primary;
+            var backup = baseBackup(cluster, primary);
+            beginOutage(cluster, primary);
+            for (int i = 0; i < 2; i++) {
+                commitSegments(cluster, primary);
+                Checks.checkpoint(primary);
+                commitSegments(cluster, primary);
+                running(cluster).forEach(Checks::checkpoint);
+                primary.kill();
+                primary = cluster.awaitPrimaryOtherThan(primary);
+            }
+            endOutage(cluster);
+            commitSegments(cluster, primary);
+            awaitWholeArchive(cluster, primary);
+            assertRestoresAll(cluster, primary, backup, "cp " + archive(cluster) + "/%f %p");
+            first.start().awaitStreaming(LIMIT);
+            awaitWholeArchive(cluster, first);
+        }
+    }
+
+    @Test
+    @Guards({P4, P11})
+    @Tag("long")
+    void pgBackRestRestoresWhatTheLostPrimaryHadNotArchived() throws IOException {
+        assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v pgbackrest")).ok(), "no pgBackRest");
+        DifferentialTools.assumeThisMachinesServer();
+        try (var cluster = Cluster.of(3).defaultSegments().set("wal_keep_size", "0").create()) {
+            var former = BackupToolsTest.startWithPgBackRest(cluster);
+            cluster.prepareLedger();
+            BackupToolsTest.backUp(cluster);
+            former.reconfigure(Map.of("archive_mode", "on", "archive_command", "false"));
+            former.sql("select pg_reload_conf()");
+            commitSegments(cluster, former);
+            former.kill();
+            var next = cluster.awaitPrimaryOtherThan(former);
+            commitSegments(cluster, next);
+            awaitWholeArchive(cluster, next);
+            var restored = next.files().home().resolve("restored");
+            var program = BackupToolsTest.program(next) + "--stanza=main --pg1-path=" + restored;
+            shell(cluster, program + " restore");
+            assertRestoresAll(cluster, next, restored, program + " archive-get %f %p");
+            former.start().awaitStreaming(LIMIT);
+            awaitWholeArchive(cluster, former);
+        }
+    }
+
+    /** The former primary archives the segment that its shutdown ends, and cannot tell anybody. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aSwitchoverIsReportedOnlyIfItLeavesAPartialFile() throws IOException {
+        try (var cluster = withArchive(3)) {
+            var former = cluster.awaitPrimary();
+            commitSegments(cluster, former);
+            Checks.switchOver(former, cluster.others(former).getFirst());
+            var next = cluster.awaitPrimaryOtherThan(former);
+            cluster.awaitWhole();
+            next.awaitLog("in the place of a former primary", 0, LIMIT);
+            commitSegments(cluster, next);
+            awaitWholeArchive(cluster, next);
+            awaitWholeArchive(cluster, former);
+
+            // This time the command leaves a part of that segment, which only the former primary can tell.
+            beginOutage(cluster, next);
+            var last = next.sql("select pg_walfile_name(pg_current_wal_lsn())").single();
+            Files.writeString(archive(cluster).resolve(last), "a part");
+            Checks.switchOver(next, former);
+            cluster.awaitPrimaryOtherThan(next);
+            endOutage(cluster);
+            next.awaitStreaming(LIMIT);
+            former.awaitLog("could not archive \"" + last, 0, LIMIT);
+            commitSegments(cluster, former);
+            next.awaitLog("could not archive \"pg_wal/" + last, 0, LIMIT);
+            assertThat(problems(next)).contains("unarchived WAL");
+        }
+    }
+
+    @Test
+    @Guards({P4, P11})
+    void aPartialFileIsReportedUntilThereIsANewBackup() throws IOException {
+        try (var cluster = withArchive(3)) {
+            var former = cluster.awaitPrimary();
+            beginOutage(cluster, former);
+            Files.writeString(archive(cluster).resolve(commitSegments(cluster, former).getFirst()), "a part");
+            former.kill();
+            endOutage(cluster);
+            var second = cluster.awaitPrimaryOtherThan(former);
+            awaitFile(cluster, second, commitSegments(cluster, second).getLast());
+            awaitGap(second);
+
+            // Neither a clone nor a change of the primary is a backup.
+            former.wipeData();
+            former.start();
+            cluster.awaitWhole();
+            var third = cluster.others(second).stream().filter(node -> !node.equals(former)).findAny().orElseThrow();
+            awaitFile(cluster, second, commitSegments(cluster, second).getLast());
+            assertThat(problems(second)).contains(GAP);
+            Checks.switchOver(second, third);
+            cluster.awaitPrimaryOtherThan(second);
+            awaitGap(third);
+            baseBackup(cluster, third);
+            Await.condition("the backup is seen", LIMIT, () -> !problems(third).contains(GAP), third::describe);
+        }
+    }
+
+    @Test
+    @Guards(P4)
+    @Tag("turn")
+    void walThatOnlyALibraryCouldArchiveIsReported() throws IOException {
+        try (var cluster = withArchive(3)) {
+            var former = cluster.awaitPrimary();
+            beginOutage(cluster, former);
+            Quorums.reconfigure(cluster, Map.of("archive_library", "basic_archive", "archive_command", ""));
+            commitSegments(cluster, former);
+            former.kill();
+            awaitGap(cluster.awaitPrimaryOtherThan(former));
+        }
+    }
+
+    /** The files are in the archive as if another primary had put them there while this node was away. */
+    @Test
+    @Guards(P11)
+    void whatANodeHadLeftDoesNotStopItsArchiverLater() throws IOException {
+        try (var cluster = withArchive(1)) {
+            var node = cluster.awaitPrimary();
+            beginOutage(cluster, node);
+            for (var segment : commitSegments(cluster, node))
+                Files.copy(node.files().data().resolve("pg_wal").resolve(segment), archive(cluster).resolve(segment));
+            node.kill();
+            endOutage(cluster);
+            node.start();
+            cluster.awaitPrimary();
+            awaitFile(cluster, node, commitSegments(cluster, node).getLast());
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    void aStandbyThatLacksTheProgramIsReportedWithoutRunningIt() throws IOException {
+        try (var cluster = withArchive(2)) {
+            var standby = cluster.others(cluster.awaitPrimary()).getFirst();
+            var ran = archive(cluster).resolve("ran");
+            var reported = Map.of("no-such-program %p", true, "touch " + ran + " && /no/such/program %p", true,
+                    "gzip -c %p | no-such-program 'a b'", true, "touch " + ran + " && cp %p x 2>&1", false,
+                    "echo 'a; no-such-program'", false, "PATH=/opt/bin no-such-program", false,
+                    ". /etc/profile; no-such-program", false, "if true; then cp %p x; fi", false, "/opt/$X/y", false);
+            for (var command : reported.entrySet()) {
+                standby.sql("alter system set archive_command = $c$" + command.getKey() + "$c$");
+                standby.sql("select pg_reload_conf()");
+                Await.condition("the command is in force", LIMIT,
+                        () -> standby.sql("show archive_command").single().equals(command.getKey()), standby::describe);
+                assertThat(problems(standby).contains("archive program")).as(command.getKey())
+                        .isEqualTo(command.getValue());
+            }
+            assertThat(ran).doesNotExist();
+        }
+    }
+
+    /** As usual, the command replaces no file. */
+    private static Cluster withArchive(int nodes) throws IOException {
+        var cluster = Cluster.of(nodes).set("wal_keep_size", "0").set("archive_mode", "on").set("archive_command",
+                ("while test -e ../slow; do sleep 0.1; done; test ! -e @/outage && test ! -e @/%f && cp %p @/%f.part "
+                        + "&& mv @/%f.part @/%f").replace("@", ARCHIVE))
+                .create();
+        Account.forServers().own(Files.createDirectory(archive(cluster)));
+        cluster.startAll();
+        cluster.awaitWhole().prepareLedger();
+        return cluster;
+    }
+
+    private static Path archive(Cluster cluster) {
+        return cluster.blueprint().home().resolve("archive");
+    }
+
+    private static void beginOutage(Cluster cluster, Node primary) throws IOException {
+        awaitQuietArchive(cluster, primary);
+        Files.createFile(archive(cluster).resolve(OUTAGE));
+    }
+
+    /** Until all standbys know that the archive has every full segment. */
+    private static void awaitQuietArchive(Cluster cluster, Node primary) {
+        awaitFile(cluster, primary, commitSegments(cluster, primary).getLast());
+        var end = primary
+                .sql("select pg_current_wal_lsn() - file_offset from pg_walfile_name_offset(pg_current_wal_lsn())")
+                .single();
+        for (var standby : cluster.others(primary)) {
+            Await.condition(standby + " knows how far the archive is", LIMIT,
+                    () -> standby.sql("select count(*) from pg_replication_slots where slot_name = 'pg_replica_"
+                            + standby + "' and restart_lsn < '" + end + "'").single().equals("0"),
+                    standby::describe);
+        }
+    }
+
+    private static void endOutage(Cluster cluster) throws IOException {
+        Files.delete(archive(cluster).resolve(OUTAGE));
+    }
+
+    private static List<Node> running(Cluster cluster) {
+        return cluster.nodes().stream().filter(node -> node.postmaster().isPresent()).toList();
+    }
+
+    /** Returns the names of the segments that have become full. */
+    private static List<String> commitSegments(Cluster cluster, Node primary) {
+        primary.sql("create table if not exists orders (i int)");
+        var segments = List.of(commitSegment(primary), commitSegment(primary), commitSegment(primary));
+        primary.sql("select pg_logical_emit_message(true, 'test', 'no row')");
+        for (var node : running(cluster)) {
+            if (!node.equals(primary)) Checks.awaitReceived(node, primary);
+        }
+        return segments;
+    }
+
+    private static String commitSegment(Node primary) {
+        primary.sql("insert into orders values (1)");
+        return primary.sql("select pg_walfile_name(pg_switch_wal())").single();
+    }
+
+    private static void awaitFile(Cluster cluster, Node primary, String name) {
+        Await.condition(name + " is archived", LIMIT, () -> Files.exists(archive(cluster).resolve(name)),
+                primary::describe);
+    }
+
+    private static List<String> problems(Node node) {
+        return node.sql("select setting from pg_replica.check() where not ok and setting ~ 'archiv'").column(0);
+    }
+
+    private static void awaitGap(Node primary) {
+        Await.condition("check() asks for a backup", LIMIT, () -> problems(primary).contains(GAP), primary::describe);
+    }
+
+    private static void awaitWholeArchive(Cluster cluster, Node node) {
+        Await.condition(node + " has nothing left to archive, and no problem", LIMIT,
+                () -> node
+                        .sql("select name from pg_ls_archive_statusdir() where name !~ 'done$'")
+                        .column(0).isEmpty() && problems(node).isEmpty(),
+                cluster::describe);
+    }
+
+    private static Path baseBackup(Cluster cluster, Node source) {
+        var backup = source.files().home().resolve("backup");
+        shell(cluster, source.program("pg_basebackup") + " -D " + backup + " -c fast -X none -N -U postgres -h "
+                + source.files().socket() + " -p " + source.spec().port());
+        return backup;
+    }
+
+    /** Recovers the backup as a plain server. */
+    private static void assertRestoresAll(Cluster cluster, Node primary, Path backup, String restoreCommand) {
+        var output = shell(cluster, "cd " + backup + " && rm -f standby.signal postgresql.auto.conf && touch "
+                + "recovery.signal && printf '%s\\n' \"restore_command = '" + restoreCommand + "'\" hot_standby=off "
+                + "fsync=off >postgresql.conf && echo 'select count(*) from orders' | " + primary.program("postgres")
+                + " --single -D . postgres 2>&1");
+        assertThat(output).contains("count = \"" + primary.sql("select count(*) from orders").single() + "\"");
+    }
+
+    private static String shell(Cluster cluster, String command) {
+        return Exec.run(
+                cluster.blueprint().install().inItsSystem(Account.forServers().command(List.of("sh", "-c", command))));
+    }
+}
