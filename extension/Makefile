@@ -21,8 +21,8 @@ PG_CFLAGS = -Wall $(WERROR) -fno-plt -fno-jump-tables
 SHLIB_LINK = -lm -Wl,-Bsymbolic
 # The postmaster loads libpq anyway, for libpqwalreceiver, so a backend has no more to inherit.
 SHLIB_LINK_INTERNAL = $(libpq)
-# check/certificates.c calls OpenSSL if the server was built with it.
-SHLIB_LINK += $(filter -lssl -lcrypto,$(LIBS))
+# The Raft port has TLS also beside a server that was built without it.
+SHLIB_LINK += -lssl -lcrypto
 
 # Bitcode serves inlining into queries, and none of this is called from a query in a loop.
 override with_llvm = no

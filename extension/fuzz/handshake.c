@@ -2,7 +2,7 @@
  * handshake.c
  *		Fuzz target: what a stranger says to our port, and what answers when we dial.
  *
- * Input: a byte whose lowest bit says who dialled and whose next bit offers TLS, then the stream.
+ * Input: a byte whose lowest bit says who dialled and whose next bit refuses version 1, then the stream.
  * Nobody here knows the secret, so no connection may ever be established.
  */
 #include "host.h"
@@ -61,7 +61,7 @@ LLVMFuzzerTestOneInput(const uint8 *data, size_t size)
 		return 0;
 	memset(pgr_connections, 0, sizeof(pgr_connections));
 	c->outgoing = data[0] & 1;
-	pgr_handshake_versions.newest = (data[0] & 2) != 0 ? PGR_NET_VERSION_TLS : PGR_NET_VERSION_CLEAR;
+	pgr_handshake_versions.oldest = (data[0] & 2) != 0 ? 2 : 1;
 	c->node = c->outgoing ? 1 : -1;
 	c->state = PGR_CONNECTION_ACCEPTED;
 	if (c->outgoing)

@@ -26,7 +26,7 @@
 #include "node/worker.h"
 #include "peers/addresses.h"
 #include "peers/auth.h"
-#include "peers/encryption.h"
+#include "remote/clear_nodes.h"
 #include "remote/other_cluster.h"
 #include "receiver/failover_slots.h"
 #include "receiver/first_segment.h"
@@ -39,6 +39,7 @@
 #include "rejoin/work.h"
 #include "restart/restart.h"
 #include "restart/trial.h"
+#include "settings/certificate.h"
 #include "settings/settings.h"
 #include "shared_settings/own_files.h"
 #include "shared_settings/shared_settings.h"
@@ -116,6 +117,17 @@ force_settings(TimeLineID limit_reached_on)
 	pgr_settings_force(needs, n_needs);
 }
 
+/* Before anything is written, so that the former release can start here again. */
+static void
+refuse_beside_clear_nodes(void)
+{
+	const char *obstacle = pgr_clear_nodes_obstacle();
+
+	if (obstacle != NULL)
+		ereport(FATAL, (errmsg("pg_replica cannot start beside this cluster: %s", obstacle),
+						errhint("Restart no other node before that. Then start this one again.")));
+}
+
 /*
  * _PG_init
  *		In the postmaster, before shared memory and any other process exist.
@@ -139,7 +151,7 @@ _PG_init(void)
 	if (IsUnderPostmaster || !IsPostmasterEnvironment || IsBinaryUpgrade)
 		return;
 
-	pgr_trial_begin();
+	pgr_trial_begin(pgr_clear_nodes_obstacle);
 	pgr_start_data_look();
 	pgr_configuration_load();
 	if (!pgr_config.configured)
@@ -149,6 +161,9 @@ _PG_init(void)
 		force_settings(0);
 		return;
 	}
+
+	pgr_addresses_init();
+	refuse_beside_clear_nodes();
 
 	/* The workers of a copy would use the node's state directory, ports and commands. */
 	pgr_process_wants_no_workers = pgr_config.original != NULL;
@@ -180,8 +195,6 @@ _PG_init(void)
 	pgr_worker_init();
 	pgr_worker_register();
 	pgr_auth_init();
-	pgr_encryption_init();
-	pgr_addresses_init();
 	pgr_other_init();
 	pgr_nodes_init();
 	pgr_assistant_init();
@@ -197,6 +210,7 @@ _PG_init(void)
 
 	/* may fork, take long, and re-execute the server */
 	pgr_before_start_run();
+	pgr_certificate_use(pgr_state_dir);
 	/* The former limits get one attempt: they may not fit into memory any more. */
 	pg_atomic_write_u32(&pgr_restart->limit_reached_on, 0);
 }

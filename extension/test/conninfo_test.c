@@ -50,6 +50,43 @@ set_as_a_container_does(void)
 		(void) setenv(names[i], "x", 1);
 }
 
+static bool
+demands(char *options, const char *where, const char *sslmode, bool binding)
+{
+	char conninfo[PGR_CONNINFO_SIZE];
+
+	pgr_conninfo_options = options;
+	return pgr_conninfo_elsewhere(conninfo, sizeof(conninfo), where, &(PgrServer){0}, NULL, "x") &&
+		   pgr_options_have(conninfo, "sslmode", sslmode) &&
+		   pgr_options_have(conninfo, "channel_binding", "require") == binding;
+}
+
+/* P12: TLS and channel binding are demanded unless the operator has chosen otherwise. */
+static void
+test_encryption(void)
+{
+	char *before = pgr_conninfo_options;
+	FILE *services = tmpfile();
+
+	fputs("[plain]\nhost=a\n[verified]\nsslmode=verify-full\n", services);
+	fflush(services);
+	(void) setenv("PGSERVICEFILE", pgr_sprintf("/proc/self/fd/%d", fileno(services)), 1);
+	CHECK_OR_SAY(demands("", "service=plain", "require", true), " with a service");
+	CHECK_OR_SAY(demands("", "service=verified", "verify-full", false), " with the mode of a service");
+	(void) unsetenv("PGSERVICEFILE");
+	CHECK_OR_SAY(demands("", "", "require", true), " by default");
+	CHECK_OR_SAY(demands("sslcert=/etc/sslmode=disable", "host=sslmode", "require", true), " with the word in a value");
+	CHECK_OR_SAY(demands("sslmode = 'disable'", "", "disable", false), " with the operator's mode");
+	CHECK_OR_SAY(demands("", "host=a sslmode=verify-full", "verify-full", false), " with a mode for the other site");
+	CHECK_OR_SAY(demands("channel_binding=prefer", "", "require", false), " with the operator's binding");
+	pgr_passfile = "";
+	(void) setenv("HOME", "/dev/null", 1);
+	CHECK_OR_SAY(demands("", "", "require", false), " without a password");
+	CHECK_OR_SAY(demands("password=x", "", "require", true), " with a password in the options");
+	pgr_passfile = "/etc/its passfile";
+	pgr_conninfo_options = before;
+}
+
 int
 main(void)
 {
@@ -57,6 +94,7 @@ main(void)
 
 	/* The program that runs this test has environment variables of its own. */
 	(void) clearenv();
+	test_encryption();
 	(void) setenv("NOT_FOR_PG", "x", 1);
 	set_as_a_container_does();
 	CHECK_OR_SAY(left_of_environment()[0] == '\0', ": %s", left_of_environment());

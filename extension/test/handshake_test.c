@@ -37,7 +37,31 @@ pgr_connections_drop(PgrConnection *c)
 {
 }
 
-/* TLS has a test of its own, tls_test.c: here its records go nowhere. */
+/* TLS has a test of its own, tls_test.c: here its handshake ends at once. */
+PgrTls *
+pgr_tls_open(bool dials, const uint8 key[PGR_MAC_SIZE])
+{
+	return (PgrTls *) key;
+}
+
+bool
+pgr_tls_give(PgrTls *tls, const uint8 *bytes, int32 length)
+{
+	return true;
+}
+
+PgrTlsProgress
+pgr_tls_shake_hands(PgrTls *tls)
+{
+	return PGR_TLS_READY;
+}
+
+const char *
+pgr_tls_problem(void)
+{
+	return "";
+}
+
 bool
 pgr_buffer_queue_records(PgrConnection *c)
 {
@@ -47,7 +71,7 @@ pgr_buffer_queue_records(PgrConnection *c)
 bool
 pgr_buffer_decrypt(PgrConnection *c)
 {
-	return false;
+	return true;
 }
 
 void
@@ -145,7 +169,9 @@ test_golden(void)
 	uint8 golden[1024];
 	int lengths[2] = {PGR_NET_CHALLENGE_SIZE + PGR_MAC_SIZE, PGR_NET_HELLO_SIZE + PGR_MAC_SIZE};
 
+	pgr_handshake_note = 0;
 	meet((PgrNetVersions){1, 1}, (PgrNetVersions){1, 1});
+	pgr_handshake_note = PGR_NOTE_NONE;
 	CHECK(dialler.in_length == lengths[0] && listener.in_length == lengths[1]);
 	CHECK(golden_kept("handshake-listener", received[0], lengths[0], golden, sizeof(golden)) == lengths[0]);
 	CHECK(memcmp(golden, received[0], lengths[0]) == 0);
@@ -331,16 +357,16 @@ main(int argc, char **argv)
 	agree((PgrNetVersions){1, 3}, (PgrNetVersions){2, 4}, 3);
 	agree((PgrNetVersions){300, 300}, (PgrNetVersions){1, 300}, 300);
 	refuse(
-		(PgrNetVersions){1, 1}, (PgrNetVersions){2, 3},
-		"speaks version 2 of the protocol of pg_replica, this node 1 to 1; install a newer release of pg_replica here",
-		"speaks version 1 of the protocol of pg_replica, this node 2 to 3; install a newer release of pg_replica "
+		(PgrNetVersions){2, 2}, (PgrNetVersions){3, 4},
+		"speaks version 3 of the protocol of pg_replica, this node 2 to 2; install a newer release of pg_replica here",
+		"speaks version 2 of the protocol of pg_replica, this node 3 to 4; install a newer release of pg_replica "
 		"there");
 	refuse(
 		(PgrNetVersions){3, 4}, (PgrNetVersions){1, 2},
 		"speaks version 2 of the protocol of pg_replica, this node 3 to 4; install a newer release of pg_replica there",
 		"speaks version 3 of the protocol of pg_replica, this node 1 to 2; install a newer release of pg_replica here");
 	/* one that says what cannot be */
-	refuse((PgrNetVersions){2, 1}, (PgrNetVersions){1, 1}, "install", "install");
+	refuse((PgrNetVersions){3, 2}, (PgrNetVersions){2, 2}, "install", "install");
 	test_changed_on_the_way();
 	test_older_copy();
 	test_exchanged_secrets();

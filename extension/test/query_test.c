@@ -30,7 +30,7 @@
 #define SHORT_LIMIT_MS 500
 
 char *pgr_replication_user = "replicator";
-char *pgr_conninfo_options = "gssencmode=disable";
+char *pgr_conninfo_options = "sslmode=prefer gssencmode=disable";
 char *pgr_passfile = "";
 char *pgr_other_cluster;
 int pgr_election_timeout = 1000;

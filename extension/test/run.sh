@@ -40,17 +40,13 @@ through() { echo "-Wl$(printf ',--wrap=%s' "$@")"; }
 build wire_test wire_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/state/state_directory.c \
     ../src/base/files.c "$(through fsync read renameat)"
 "$work/wire_test" "$work"
-build handshake_test handshake_test.c ../fuzz/host.c ../src/peers/{handshake,auth,tls}.c ../src/base/files.c \
+build handshake_test handshake_test.c ../fuzz/host.c ../src/peers/{handshake,auth}.c ../src/base/files.c \
     "$(through errstart)"
 "$work/handshake_test" "$work" "$PWD/goldens"
-with_tls=(tls_test.c ../fuzz/host.c
-    ../src/peers/{tls,encryption,handshake,buffer,connections,connection_table,frame,auth}.c)
-build tls_test "${with_tls[@]}"
+build tls_test tls_test.c ../fuzz/host.c \
+    ../src/peers/{tls,handshake,buffer,connections,connection_table,frame,auth}.c
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=stranger -keyout "$work/tls.pem" \
     -out "$work/tls.pem" 2>/dev/null
-"$work/tls_test" "$work" "$PWD/goldens"
-rm "$work/tls_test"
-build tls_test "${with_tls[@]}" -include no_openssl.h
 "$work/tls_test" "$work" "$PWD/goldens"
 build golden_test golden_test.c ../src/peers/frame.c ../src/peers/auth.c ../src/state/state_directory.c \
     ../src/rejoin/job_file.c ../src/state/identity.c ../src/base/files.c ../src/base/text.c
@@ -79,11 +75,12 @@ build tool_test tool_test.c ../fuzz/host.c ../src/base/{program,files}.c \
 # If this test waited in vain, it would never end.
 timeout 60 "$work/tool_test" "$work"
 build query_test query_test.c "$(through pgr_conninfo_limit_ms pgr_conninfo_limit_was_short)" \
-    ../src/remote/{other_servers,conninfo}.c ../src/remote/query.c ../src/remote/outcome.c -lpq
+    ../src/remote/{other_servers,conninfo}.c ../src/remote/query.c ../src/remote/outcome.c \
+    ../src/base/libpq_options.c -lpq
 "$work/query_test"
 build outcome_test outcome_test.c ../src/remote/outcome.c
 "$work/outcome_test"
-build conninfo_test conninfo_test.c ../fuzz/host.c
+build conninfo_test conninfo_test.c ../fuzz/host.c ../src/base/libpq_options.c -lpq
 "$work/conninfo_test"
 build service_file_test service_file_test.c ../src/remote/service_file.c -lpq
 "$work/service_file_test" "$work"

@@ -16,7 +16,6 @@
 #include "check.h"
 #define GOLDEN_RELEASE "1.7.0"
 #include "golden.h"
-#include "peers/encryption.h"
 #include "peers/frame.h"
 #include "peers/internal.h"
 
@@ -35,13 +34,17 @@ typedef struct Side
 {
 	PgrConnection *c;
 	int self;
-	bool offers_tls;
+	PgrNetVersions versions;
 	int network;
 	uint8 sent[4 * PGR_FRAME_PAYLOAD_MAX];
 	int length;
 	int passed;
 	char complaint[256];
 } Side;
+
+/* What this release speaks, and release 1.8.0 without pg_replica.raft_tls and with it. */
+static PgrNetVersions present;
+static const PgrNetVersions clear = {1, 1}, former = {1, 2};
 
 static Side dialler, listener;
 static const char *directory;
@@ -52,11 +55,11 @@ static void
 become(const Side *side)
 {
 	pgr_config.self = side->self;
-	pgr_handshake_versions.newest = side->offers_tls ? PGR_NET_VERSION_TLS : PGR_NET_VERSION_CLEAR;
+	pgr_handshake_versions = side->versions;
 }
 
 static void
-plug_in(Side *side, PgrConnection *c, int self, bool offers_tls)
+plug_in(Side *side, PgrConnection *c, int self, PgrNetVersions versions)
 {
 	int pair[2];
 
@@ -67,7 +70,7 @@ plug_in(Side *side, PgrConnection *c, int self, bool offers_tls)
 	}
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, pair) != 0)
 		abort();
-	*side = (Side){.c = c, .self = self, .offers_tls = offers_tls, .network = pair[1]};
+	*side = (Side){.c = c, .self = self, .versions = versions, .network = pair[1]};
 	*c = (PgrConnection){.state = PGR_CONNECTION_ACCEPTED, .fd = pair[0], .outgoing = self == 0, .node = -1};
 }
 
@@ -122,7 +125,7 @@ pass(Side *from, Side *to)
 
 /* The dialler has said hello. */
 static void
-call(bool dialler_offers, bool listener_offers)
+call(PgrNetVersions dialler_offers, PgrNetVersions listener_offers)
 {
 	plug_in(&dialler, &pgr_connections[1], 0, dialler_offers);
 	plug_in(&listener, &pgr_connections[PGR_MAX_NODES], 1, listener_offers);
@@ -144,7 +147,7 @@ round_trips(int n, int piece)
 }
 
 static void
-meet(bool dialler_offers, bool listener_offers)
+meet(PgrNetVersions dialler_offers, PgrNetVersions listener_offers)
 {
 	call(dialler_offers, listener_offers);
 	round_trips(4, 1024);
@@ -186,17 +189,24 @@ hears(const char *text)
 }
 
 static void
-test_versions(bool dialler_offers, bool listener_offers)
+test_versions(PgrNetVersions dialler_offers, PgrNetVersions listener_offers)
 {
-	bool encrypted = dialler_offers && listener_offers;
-
 	meet(dialler_offers, listener_offers);
 	CHECK(is_established(&dialler) && is_established(&listener));
-	CHECK(dialler.c->version == (encrypted ? 2 : 1) && listener.c->version == dialler.c->version);
+	CHECK(dialler.c->version == 2 && listener.c->version == 2);
 	CHECK(say(PLANTED));
 	pass(&dialler, &listener);
 	CHECK(hears(PLANTED));
-	CHECK((memmem(dialler.sent, dialler.length, PLANTED, strlen(PLANTED)) == NULL) == encrypted);
+	CHECK(memmem(dialler.sent, dialler.length, PLANTED, strlen(PLANTED)) == NULL);
+}
+
+static void
+test_clear_node_is_refused(void)
+{
+	meet(present, clear);
+	CHECK(!is_established(&dialler) && !say(PLANTED) && strstr(dialler.complaint, "encrypt first") != NULL);
+	meet(clear, present);
+	CHECK(!is_established(&listener) && strstr(listener.complaint, "encrypt first") != NULL);
 }
 
 /* A dialler ends a connection on which the listener speaks, and a session ticket would be such a word. */
@@ -205,7 +215,7 @@ test_listener_stays_silent(void)
 {
 	int before;
 
-	call(true, true);
+	call(present, present);
 	round_trips(3, 1024);
 	CHECK(is_established(&dialler) && listener.c->state == PGR_CONNECTION_SECURING);
 	before = listener.length;
@@ -224,7 +234,7 @@ test_pieces_and_sizes(void)
 	static uint8 large[PGR_FRAME_PAYLOAD_MAX];
 	int heard = 0;
 
-	call(true, true);
+	call(present, present);
 	round_trips(4, 1);
 	CHECK(is_established(&dialler) && is_established(&listener));
 	for (int i = 0; i < 100; i++)
@@ -255,7 +265,7 @@ test_pieces_and_sizes(void)
 static void
 test_changed_record(void)
 {
-	meet(true, true);
+	meet(present, present);
 	CHECK(say(PLANTED));
 	record(&dialler);
 	dialler.sent[dialler.length - 20] ^= 1;
@@ -268,13 +278,13 @@ static void
 test_nobody_is_talked_down(void)
 {
 	/* the newest version in the hello */
-	call(true, true);
+	call(former, present);
 	dialler.sent[5] = 1;
 	round_trips(4, 1024);
-	CHECK(!is_established(&dialler) && !is_established(&listener) && listener.c->version == 1);
+	CHECK(!is_established(&dialler) && !is_established(&listener));
 
 	/* the chosen version in the challenge */
-	call(true, true);
+	call(former, present);
 	pass(&dialler, &listener);
 	record(&listener);
 	listener.sent[5] = 1;
@@ -282,15 +292,14 @@ test_nobody_is_talked_down(void)
 	CHECK(!is_established(&dialler) && !is_established(&listener) && dialler.c->version == 1);
 	CHECK(listener.c->tls == NULL && strstr(listener.complaint, "secret") != NULL);
 
-	/* the handshake of TLS itself; the next attempt is with TLS again */
-	call(true, true);
+	/* the handshake of TLS itself */
+	call(present, present);
 	round_trips(2, 1024);
 	record(&dialler);
 	dialler.sent[dialler.length - 1] ^= 1;
 	round_trips(2, 1024);
 	CHECK(!is_established(&dialler) && !is_established(&listener));
 	CHECK(strstr(dialler.complaint, "TLS failed") != NULL && strstr(listener.complaint, "TLS failed") != NULL);
-	CHECK(pgr_handshake_versions.newest == PGR_NET_VERSION_TLS);
 }
 
 /* ---- another program at the other end, which knows nothing of peers/tls.c ---- */
@@ -350,8 +359,10 @@ test_golden(void)
 	EVP_PKEY *exchanged = NULL;
 	SSL *ssl;
 
-	call(true, true);
+	pgr_handshake_note = 0;
+	call(former, present);
 	round_trips(2, 1024);
+	pgr_handshake_note = PGR_NOTE_NONE;
 	CHECK(is_kept("handshake-dialler", dialler.sent, PGR_NET_HELLO_SIZE + PGR_MAC_SIZE));
 	CHECK(is_kept("handshake-listener", listener.sent, listener.length));
 	CHECK(is_kept("handshake-key", dialler.c->key, PGR_MAC_SIZE));
@@ -365,7 +376,7 @@ test_golden(void)
 	CHECK(strcmp(SSL_get_cipher_name(ssl), "TLS_AES_256_GCM_SHA384") == 0);
 	CHECK(SSL_get_peer_tmp_key(ssl, &exchanged) && EVP_PKEY_bits(exchanged) == 256);
 
-	call(true, true);
+	call(former, present);
 	round_trips(2, 1024);
 	kept_key[0] ^= 1;
 	(void) shake_hands_with(&listener, context);
@@ -382,7 +393,7 @@ test_certificate_is_no_key(void)
 	snprintf(path, sizeof(path), "%s/tls.pem", directory);
 	CHECK(SSL_CTX_use_certificate_file(context, path, SSL_FILETYPE_PEM) &&
 		  SSL_CTX_use_PrivateKey_file(context, path, SSL_FILETYPE_PEM));
-	call(true, true);
+	call(present, present);
 	round_trips(2, 1024);
 	CHECK(SSL_is_init_finished(shake_hands_with(&dialler, context)));
 	CHECK(!is_established(&dialler) && !say(PLANTED));
@@ -395,7 +406,7 @@ test_fork_goes_on(void)
 {
 	pid_t pid;
 
-	meet(true, true);
+	meet(present, present);
 	fflush(NULL);
 	if ((pid = fork()) == 0)
 	{
@@ -407,60 +418,24 @@ test_fork_goes_on(void)
 	CHECK(hears(PLANTED));
 }
 
-/* A connection is made anew when the offer of either node has changed, and only then. */
+/* A node that connects anew is no longer heard on its old connection. */
 static void
-test_outdated(void)
-{
-	PgrConnection *back = listener.c;
-
-	meet(true, false);
-	become(&dialler);
-	back->node = 1; /* from here on it stands for the connection that the other node has dialled */
-	CHECK(!pgr_handshake_is_outdated(dialler.c));
-	back->version = PGR_NET_VERSION_TLS;
-	back->since_ms = dialler.c->since_ms - 1;
-	CHECK(!pgr_handshake_is_outdated(dialler.c));
-	back->since_ms = dialler.c->since_ms + 1;
-	CHECK(pgr_handshake_is_outdated(dialler.c));
-	back->node = 2;
-	CHECK(!pgr_handshake_is_outdated(dialler.c));
-	CHECK(pgr_encryption_offer(false) == NULL && pgr_handshake_is_outdated(dialler.c));
-}
-
-/* The listener's connection moves to another place, and the dialler makes a second one. */
-static PgrConnection *
-meet_again(int64 start_number)
+test_older_connection(void)
 {
 	PgrConnection *old = &pgr_connections[PGR_MAX_NODES + 1];
 
-	meet(false, false);
+	meet(present, present);
 	*old = *listener.c;
 	*listener.c = (PgrConnection){.fd = -1};
-	pgr_connections_start_number = start_number;
-	call(true, true);
+	call(present, present);
 	pgr_connections_used = PGR_MAX_NODES + 2;
 	round_trips(4, 1024);
-	pgr_connections_start_number = 7;
-	return old;
-}
-
-/* A node is heard on its old connection until it speaks on the new one.  A former process of it is not. */
-static void
-test_superseded(void)
-{
-	PgrConnection *old = meet_again(7);
-
-	CHECK(is_established(&listener) && old->state == PGR_CONNECTION_ESTABLISHED);
-	pgr_handshake_drop_superseded(old);
-	CHECK(is_established(&listener));
-	pgr_handshake_drop_superseded(listener.c);
 	CHECK(is_established(&listener) && old->state == PGR_CONNECTION_UNUSED);
-	CHECK(meet_again(8)->state == PGR_CONNECTION_UNUSED && is_established(&listener));
 }
 
-/* Whether a process on a host with this line in its OpenSSL configuration offers TLS.  If so, TLS has to work. */
+/* Whether a process on a host with this line in its OpenSSL configuration can talk.  If not, it has to say why. */
 static bool
-offers_under_policy(const char *line)
+talks_under_policy(const char *line)
 {
 	char path[MAXPGPATH];
 	FILE *file;
@@ -474,15 +449,16 @@ offers_under_policy(const char *line)
 	fflush(NULL);
 	if ((pid = fork()) == 0)
 	{
-		bool offers;
+		bool talks;
 
 		setenv("OPENSSL_CONF", path, 1);
-		offers = pgr_encryption_offer(true) == NULL;
-		CHECK(offers == (pgr_handshake_versions.newest == PGR_NET_VERSION_TLS));
-		test_versions(offers, true);
-		if (offers)
+		meet(present, present);
+		talks = is_established(&dialler);
+		if (talks)
 			test_listener_stays_silent();
-		exit(failures > 0 ? 2 : offers);
+		else
+			CHECK(!say(PLANTED) && strstr(dialler.complaint, "TLS failed") != NULL);
+		exit(failures > 0 ? 2 : talks);
 	}
 	CHECK(waitpid(pid, &status, 0) == pid && WIFEXITED(status) && WEXITSTATUS(status) < 2);
 	return WEXITSTATUS(status) == 1;
@@ -492,12 +468,12 @@ offers_under_policy(const char *line)
 static void
 test_policies(void)
 {
-	CHECK(offers_under_policy(""));
-	CHECK(offers_under_policy("MaxProtocol = TLSv1.2"));
-	CHECK(offers_under_policy("Ciphersuites = TLS_CHACHA20_POLY1305_SHA256"));
-	CHECK(offers_under_policy("Groups = X448"));
-	CHECK(offers_under_policy("NumTickets = 5"));
-	CHECK(!offers_under_policy("Protocol = -TLSv1.3"));
+	CHECK(talks_under_policy(""));
+	CHECK(talks_under_policy("MaxProtocol = TLSv1.2"));
+	CHECK(talks_under_policy("Ciphersuites = TLS_CHACHA20_POLY1305_SHA256"));
+	CHECK(talks_under_policy("Groups = X448"));
+	CHECK(talks_under_policy("NumTickets = 5"));
+	CHECK(!talks_under_policy("Protocol = -TLSv1.3"));
 }
 
 int
@@ -509,15 +485,12 @@ main(int argc, char **argv)
 	golden_folder = argv[2];
 	pgr_auth_use("0123456789abcdef");
 	pgr_connections_init(7);
-#ifdef WITHOUT_OPENSSL
-	CHECK(strstr(pgr_encryption_offer(true), "without OpenSSL") != NULL);
-	CHECK(pgr_handshake_versions.newest == PGR_NET_VERSION_CLEAR);
-	test_versions(false, true);
-	return verdict("tls_test without OpenSSL");
-#endif
+	present = pgr_handshake_versions;
 	test_policies();
-	for (int offers = 0; offers < 4; offers++)
-		test_versions(offers & 1, offers & 2);
+	test_versions(present, present);
+	test_versions(present, former);
+	test_versions(former, present);
+	test_clear_node_is_refused();
 	test_golden();
 	test_listener_stays_silent();
 	test_pieces_and_sizes();
@@ -525,7 +498,6 @@ main(int argc, char **argv)
 	test_nobody_is_talked_down();
 	test_certificate_is_no_key();
 	test_fork_goes_on();
-	test_outdated();
-	test_superseded();
+	test_older_connection();
 	return verdict("tls_test");
 }

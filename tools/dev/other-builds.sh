@@ -40,7 +40,7 @@ rhel_8() {
     [[ $(readelf -d "$out/pg_replica.so") == *libssl.so.1.1* ]] || die "the library does not use OpenSSL 1.1.1"
     cp "$out"/sql/*.sql "$out"
     PGREPLICA_PG=15 PGREPLICA_PG_BIN_15=$place/bin PGREPLICA_BUILD=$out cluster_tests -Dcluster.forks=1 \
-        -Dtest='EncryptionTest#aNewClusterIsEncrypted*+aCaptureShowsNothingOfAFailover*'
+        -Dtest='EncryptionTest#aNewClusterIsEncrypted*+aCaptureShowsNothing*'
 }
 
 # Debian does not have actionlint.

@@ -36,7 +36,7 @@ stages_of_release() {
 
     # Most of these run one cluster at a time, and so leave a processor free.
     NICE=0 beside "image compose ${COMPOSE_STORIES[*]}" "image kubernetes ${KUBERNETES_STORIES[*]}"
-    stage cluster-tests --pg 16 --essential --layout=three $cheap -Dpgreplica.raftTls=true
+    stage cluster-tests --pg 16 --essential --layout=three $cheap
     stages_in_turn "differential "{server,pg_ctl,promotion,shutdown,reload,standbys,failover}
     stages_in_turn "differential "{commands,tools,pgbackrest,debian,extensions}
     stage differential --pg 17 slots

@@ -403,7 +403,6 @@ pgr_check_report_all(PgrReport *to)
 	if (pgr_worker != NULL)
 	{
 		report_nodes(to);
-		pgr_report_raft_connections(to);
 		to->of_the_others = true;
 		if (!to->only_here)
 		{

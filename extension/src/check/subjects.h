@@ -27,9 +27,6 @@ extern char *pgr_start_conf_fix(void);
 /* check/connections.c: whether the other nodes would let this one in. */
 extern void pgr_report_connections(PgrReport *to);
 
-/* check/raft_connections.c: with pg_replica.raft_tls, whether the Raft traffic with each node is encrypted. */
-extern void pgr_report_raft_connections(PgrReport *to);
-
 /* check/checksums.c: damaged pages on this server. */
 extern void pgr_report_checksums(PgrReport *to);
 

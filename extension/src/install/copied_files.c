@@ -53,6 +53,7 @@
 
 #define HBA "pg_hba.conf"
 #define OPTIONS "pg_replica.conninfo_options"
+#define DEFAULT_OPTIONS "sslmode=require channel_binding=require"
 #define COMMENT "# pg_replica.join() has copied this from the cluster"
 
 typedef struct Copy
@@ -94,9 +95,6 @@ write_copy(void *argument)
 	const char *hba = strncmp(setting->name, HBA, strlen(HBA)) == 0 ? setting->value : NULL;
 	char *obstacle = pgr_trial_of_files(copy->it->directory, pgr_auto_conf_text(present, setting, hba == NULL), hba);
 
-	/* A node logs in to itself with these options, too. */
-	if (strcmp(setting->name, OPTIONS) == 0 && copy->it->options_work && !pgr_install_has_ssl())
-		obstacle = "it demands TLS, and ssl is off on this server";
 	if (obstacle != NULL)
 		ereport(ERROR, (errmsg("%s", obstacle)));
 	if (hba != NULL && !pgr_hba_write(hba))
@@ -187,10 +185,8 @@ admits_nodes(const PgrInstallation *it, const char *rule)
 static bool
 has_rule_for_nodes(const PgrInstallation *it, const char *theirs)
 {
-	const char *ssl = pgr_conf_value(pgr_conf_files_read(), "ssl");
-	bool has_tls = false;
+	bool has_tls = pgr_install_has_ssl();
 
-	(void) parse_bool(ssl != NULL ? ssl : GetConfigOption("ssl", false, false), &has_tls);
 	for (; *theirs != '\0'; theirs += pgr_hba_line_length(theirs))
 	{
 		char *rule = rules_in(pnstrdup(theirs, pgr_hba_line_length(theirs)));
@@ -245,13 +241,12 @@ differences(const PgrInstallation *it, StringInfo left)
 		char *own = pgr_conf_value(here, name);
 
 		if (strstr(fact, PGR_FILES_NEXT) == fact || (own != NULL && strcmp(own, value) == 0) ||
-			pgr_session_value(OF_ONE_SERVER, name) != NULL)
+			pgr_session_value(OF_ONE_SERVER, name) != NULL || strcmp(value, DEFAULT_OPTIONS) == 0)
 			continue;
 		if (own != NULL && pgr_session_value(NOBODY_CHOSE, psprintf("%s=%s", name, own)) == NULL)
 			appendStringInfo(left, "    %s: this server has its own value\n", name);
-		else if (strcmp(name, OPTIONS) == 0 && value[0] != '\0' && !it->options_work)
-			appendStringInfo(left, "    %s: it can name certificates of another node, or does not work from here\n",
-							 name);
+		else if (strcmp(name, OPTIONS) == 0 && value[0] != '\0')
+			appendStringInfo(left, "    %s: it can name certificates of another node, or give up encryption\n", name);
 		else if (strcmp(name, "pg_replica.http_listen") == 0 && value[0] != '*' && value[0] != '\0')
 			appendStringInfo(left, "    %s: %s is the address of another node\n", name, value);
 		else

@@ -46,9 +46,7 @@ typedef struct PgrInstallation
 
 	/* install/running_cluster.c: nodes that run without one may have founded no cluster yet */
 	bool has_primary;
-	char *files;		 /* of a node that runs (shared_settings/own_files.h), or NULL */
-	bool options_work;	 /* the options in "files" only demand TLS, and this server has logged in with them */
-	char *in_clear_with; /* a node to which the connection was not encrypted, or NULL */
+	char *files; /* of a node that runs (shared_settings/own_files.h), or NULL */
 
 	/* what the primary's commits wait for */
 	struct
@@ -85,9 +83,6 @@ extern int pgr_install_reach(PgrInstallation *it, bool prove_secret);
 /* install/running_cluster.c: what a server with the cluster's data says of itself. */
 extern void pgr_running_cluster_ask(PgrInstallation *it, int *major, uint64 *system_identifier);
 
-/* After that: a setting in the files of that server; empty if it is not there, or not known. */
-extern char *pgr_running_cluster_setting(const PgrInstallation *it, const char *name);
-
 /* install/copied_files.c: paragraphs about what was copied of "files", and what differs still; may be empty. */
 extern char *pgr_copied_files_take(const PgrInstallation *it, bool write);
 
@@ -105,6 +100,9 @@ extern void pgr_install_want(PgrInstallation *it, const char *name, const char *
 
 /* install/reception.c: from now to the restart this server answers those who join; the founder demands its own list. */
 extern void pgr_reception_begin(const PgrInstallation *it, bool founds);
+
+/* After a handshake with that server: fills "sync" if found() was called there. */
+extern void pgr_reception_take_note(PgrInstallation *it, int node);
 
 /* Has found() or join() been called on this server since it started? */
 extern bool pgr_reception_is_open(void);
@@ -171,8 +169,8 @@ extern void pgr_install_describe(const PgrInstallation *it, StringInfo by_hand);
 /* Whether this server has ssl = on after its restart. */
 extern bool pgr_install_has_ssl(void);
 
-/* An error if the cluster encrypts all its traffic, and this data node has no certificate. */
-extern void pgr_install_refuse_without_certificate(const PgrInstallation *it);
+/* An error if the nodes demand TLS with channel binding, and this data node could not give that. */
+extern void pgr_install_refuse_unprotected(const PgrInstallation *it);
 
 /* Paragraphs about the access that pgr_install_write() has opened; may be empty. */
 extern char *pgr_install_access(const PgrInstallation *it);

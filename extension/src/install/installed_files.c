@@ -19,9 +19,11 @@
 #include "utils/guc.h"
 
 #include "base/files.h"
+#include "base/libpq_options.h"
 #include "base/own_session.h"
 #include "install/installation.h"
 #include "node/worker.h"
+#include "settings/certificate.h"
 #include "settings/hba_file.h"
 #include "shared_settings/shared_settings.h"
 #include "state/node_table.h"
@@ -211,14 +213,31 @@ password_line(const PgrInstallation *it)
 static bool
 forbids_tls(const PgrInstallation *it)
 {
-	return pgr_session_value("SELECT 'yes' WHERE $1 ~ $$\\msslmode\\s*=\\s*'?disable$$", it->conninfo_options) != NULL;
+	return pgr_options_have(it->conninfo_options, "sslmode", "disable");
+}
+
+/* The files say what holds after the restart, and join() may just have copied a setting into them. */
+static const char *
+next_value(const char *name)
+{
+	const char *value = pgr_install_file_setting(name);
+
+	return value != NULL && pgr_find_setting(name)->source != PGC_S_ARGV ? value : GetConfigOption(name, false, false);
+}
+
+bool
+pgr_install_has_ssl(void)
+{
+	bool is_on = pgr_install_file_setting("ssl") == NULL && pgr_find_setting("ssl")->source != PGC_S_ARGV;
+
+	return PGR_SERVER_HAS_TLS && (is_on || (parse_bool(next_value("ssl"), &is_on) && is_on));
 }
 
 /* The line comes before the operator's own, which may demand TLS.  libpq uses TLS where it can, unless told not to. */
 static char *
 hba_line(const PgrInstallation *it)
 {
-	bool tls = strcmp(GetConfigOption("ssl", false, false), "on") == 0 && !forbids_tls(it);
+	bool tls = pgr_install_has_ssl() && !forbids_tls(it);
 
 	return psprintf("%s replication,%s %s all scram-sha-256", tls ? "hostssl" : "host", PGR_DATABASE,
 					quote_identifier(it->user));
@@ -306,64 +325,52 @@ pgr_install_describe(const PgrInstallation *it, StringInfo by_hand)
 						 password_line(it));
 }
 
-/* The files say what holds after the restart, and join() may just have copied the setting into them. */
-bool
-pgr_install_has_ssl(void)
-{
-	const char *ssl = pgr_install_file_setting("ssl");
-	bool is_on = false;
+/* The operator's own rules for the role $1 admit it without SCRAM, or its password is no SCRAM verifier. */
+#define WITHOUT_SCRAM                                                                                             \
+	"SELECT 'line ' || line_number || ' of pg_hba.conf has the method ' || auth_method FROM "                     \
+	"pg_catalog.pg_hba_file_rules"                                                                                \
+	" WHERE type LIKE 'host%' AND auth_method NOT IN ('scram-sha-256', 'md5', 'reject') AND $1 = ANY (user_name)" \
+	" AND database && '{all,replication," PGR_DATABASE "}' AND address !~ '^(127[.]0[.]0[.]1|::1|localhost)$'"
+#define MD5_PASSWORD "SELECT 'yes' FROM pg_catalog.pg_authid WHERE rolname = $1 AND rolpassword LIKE 'md5%'"
 
-	return parse_bool(ssl != NULL ? ssl : GetConfigOption("ssl", false, false), &is_on) && is_on;
+static void
+refuse_unprotected(const char *why, const char *fix)
+{
+	REFUSE(errmsg("the nodes could not log in to this server with TLS and channel binding: %s", why),
+		   errhint("%s Or choose an sslmode in pg_replica.conninfo_options. " PGR_CLEAR_HINT, fix), errhidestmt(true),
+		   errhidecontext(true));
 }
 
-static bool
-cannot_be_followed(const PgrInstallation *it)
-{
-	return !it->witness && !pgr_install_has_ssl() &&
-		   pgr_session_value("SELECT 'yes' WHERE $1 ~ $$\\m(sslmode|channel_binding)\\s*=\\s*'?(require|verify)$$",
-							 pgr_running_cluster_setting(it, "pg_replica.conninfo_options")) != NULL;
-}
-
-/*
- * Without pg_replica.raft_tls the answer of join() only warns: a script may bring the certificate
- * between join() and the restart.  If a certificate is here, join() may yet copy ssl = on.
- */
 void
-pgr_install_refuse_without_certificate(const PgrInstallation *it)
+pgr_install_refuse_unprotected(const PgrInstallation *it)
 {
-	bool raft_tls = false;
+	const char *certificate = next_value("ssl_cert_file");
+	const char *why;
 
-	(void) parse_bool(pgr_running_cluster_setting(it, "pg_replica.raft_tls"), &raft_tls);
-	if (!raft_tls || !cannot_be_followed(it) || pgr_file_exists(GetConfigOption("ssl_cert_file", false, false)) ||
-		pgr_file_exists(pgr_running_cluster_setting(it, "ssl_cert_file")))
+	if (it->witness || pgr_options_choose_encryption(it->conninfo_options))
 		return;
-	/* The statement is not logged, because it can have the secret. */
-	REFUSE(errmsg("the nodes of the cluster demand TLS, and ssl is off on this server"),
-		   errdetail("If this server became the primary, no node could stream from it."),
-		   errhint("Do step 1 of \"Encrypt everything\" in security.md of the manual here. Then call join() again."),
-		   errhidestmt(true), errhidecontext(true));
+	if (!PGR_SERVER_HAS_TLS)
+		refuse_unprotected("it was built without OpenSSL", "Install a PostgreSQL that has it.");
+	if (!pgr_install_has_ssl())
+		refuse_unprotected("ssl is set to off", "Remove that setting: a node makes its own certificate.");
+	if (pgr_options_have(it->conninfo_options, "channel_binding", NULL))
+		return;
+	if (pgr_certificate_is_operators(certificate) && pgr_certificate_cannot_bind(certificate))
+		refuse_unprotected(psprintf("\"%s\" is signed with Ed25519 or Ed448", certificate),
+						   "Use a certificate that is signed with RSA or ECDSA.");
+	if (it->hba_line == NULL && (why = pgr_session_value(WITHOUT_SCRAM, it->user)) != NULL)
+		refuse_unprotected(why, "Change the method to scram-sha-256.");
+	if (!it->passfile_is_ours && pgr_session_value(MD5_PASSWORD, it->user) != NULL)
+		refuse_unprotected("the replication user has an MD5 password",
+						   "Set the password again, with password_encryption = scram-sha-256.");
 }
 
 static void
 describe_encryption(const PgrInstallation *it, StringInfo text)
 {
-	const char *why = NULL;
-
-	if (cannot_be_followed(it))
-		appendStringInfoString(text,
-							   "The nodes of the cluster demand TLS, and ssl is off on this server. If it became the "
-							   "primary, no node could stream from it.\nGive it a certificate and the cluster's "
-							   "pg_replica.conninfo_options before the restart: see security.md in the manual.\n\n");
-	else if (forbids_tls(it))
-		why = ", because of sslmode=disable";
-	else if (!pgr_install_has_ssl() && it->files != NULL && it->in_clear_with == NULL)
-		why = " while this server is the primary, because ssl is off";
-	else if (!pgr_install_has_ssl())
-		why = ", because ssl is off";
-	else if (it->in_clear_with != NULL)
-		why = psprintf(", because the connection to %s has no TLS", it->in_clear_with);
-	if (why != NULL)
-		appendStringInfo(text, "Replication will not be encrypted%s: see security.md in the manual.\n\n", why);
+	if (forbids_tls(it) || !pgr_install_has_ssl())
+		appendStringInfo(text, "Replication will not be encrypted, because %s: see security.md in the manual.\n\n",
+						 forbids_tls(it) ? "of sslmode=disable" : "ssl is off");
 }
 
 /* It says what the files hold, so a second call of found() or join() says it again. */

@@ -232,6 +232,7 @@ prove_all(PgrInstallation *it, bool prove_secret)
 			continue;
 		prove(it, attempt);
 		it->answers[attempt->node] = true;
+		pgr_reception_take_note(it, attempt->node);
 		if (pgr_peers[attempt->node].start_number > 0)
 			it->runs[attempt->node] = it->cluster_runs = true;
 		else

@@ -28,7 +28,6 @@
 #include "install/installation.h"
 #include "peers/addresses.h"
 #include "peers/auth.h"
-#include "peers/encryption.h"
 #include "peers/internal.h"
 #include "state/findings.h"
 
@@ -47,6 +46,7 @@ typedef struct PgrReception
 	PgrConfig config;
 	char secret_file[MAXPGPATH];
 	bool founds;
+	uint8 note;
 	bool listens; /* the worker has read all this, and has tried to open its port */
 } PgrReception;
 
@@ -95,6 +95,7 @@ prepare(void)
 
 	pgr_config = reception->config;
 	pgr_handshake_list = reception->founds ? pgr_install_list_number(&pgr_config) : 0;
+	pgr_handshake_note = reception->note;
 	strlcpy(secret_file, reception->secret_file, sizeof(secret_file));
 	LWLockRelease(AddinShmemInitLock);
 	if (!pgr_auth_load(secret_file, problem, sizeof(problem)))
@@ -107,9 +108,6 @@ prepare(void)
 		pgr_findings_init();
 		pgr_addresses_init();
 	}
-	/* Nodes that have restarted already send their messages here, and are not to do so in clear against their setting.
-	 */
-	(void) pgr_encryption_offer(true);
 	pgr_connections_init(0);
 	pgr_connections_tick(pgr_now_ms());
 	take_shared()->listens = true;
@@ -160,15 +158,43 @@ pgr_reception_is_open(void)
 	return was_told;
 }
 
+/* Until its restart the founder may have no TLS, and then join() cannot log in to ask what commits wait for. */
+static const char *const modes[] = {NULL, NULL, "off", "quorum", "quorum_available", "auto"};
+#define NOTE_STANDBY 8
+
+static uint8
+note_of_founder(const PgrInstallation *it)
+{
+	const char *standbys = pgr_install_file_setting("pg_replica.sync_standbys");
+	int mode = PGR_NOTE_NONE + 1;
+
+	while (mode + 1 < lengthof(modes) && pg_strcasecmp(modes[mode], it->sync_mode) != 0)
+		mode++;
+	return mode + NOTE_STANDBY * (standbys != NULL ? atoi(standbys) : it->sync.standbys);
+}
+
+void
+pgr_reception_take_note(PgrInstallation *it, int node)
+{
+	int mode = pgr_peers[node].note % NOTE_STANDBY;
+
+	if (mode >= lengthof(modes) || modes[mode] == NULL)
+		return;
+	it->sync.mode = modes[mode];
+	it->sync.standbys = pgr_peers[node].note / NOTE_STANDBY;
+}
+
 /* True: there is a worker, and it has been told. */
 static bool
 tell(const PgrInstallation *it, bool founds)
 {
+	uint8 note = founds ? note_of_founder(it) : PGR_NOTE_NONE;
 	PgrReception *reception = take_shared();
 	pid_t pid = reception->pid;
 
 	reception->config = it->config;
 	reception->founds = founds;
+	reception->note = note;
 	reception->listens = false;
 	strlcpy(reception->secret_file, it->secret_file, sizeof(reception->secret_file));
 	if (pid != 0)

@@ -14,7 +14,6 @@
 #include "miscadmin.h"
 #include "replication/walreceiver.h"
 
-#include "base/own_session.h"
 #include "install/installation.h"
 #include "peers/addresses.h"
 #include "remote/conninfo.h"
@@ -41,13 +40,6 @@
 	" pg_catalog.current_setting('pg_replica.sync_standbys', true),"                                    \
 	" names FROM pg_catalog.current_setting('synchronous_standby_names') names"
 
-#define IN_CLEAR                                                                          \
-	"SELECT 'yes' FROM pg_catalog.pg_stat_ssl JOIN pg_catalog.pg_stat_gssapi USING (pid)" \
-	" WHERE pid = pg_catalog.pg_backend_pid() AND NOT ssl AND NOT encrypted"
-
-/* The connection options $1 demand TLS, and name no file or password of one host. */
-#define ONLY_DEMAND_TLS "SELECT 'yes' WHERE $1 ~ '^( *(sslmode|channel_binding) *= *require)+ *$'"
-
 typedef struct Facts
 {
 	int version; /* 0: it has said nothing */
@@ -56,8 +48,6 @@ typedef struct Facts
 	bool has_removed_this; /* remove_node() was called with the name of the server that asks */
 	int other_nodes;	   /* 0: a release that does not say it */
 	char *files;
-	bool in_clear; /* the connection over which it has answered */
-	int node;
 } Facts;
 
 static bool
@@ -89,12 +79,6 @@ take_sync(char *const *values, void *argument)
 	it->sync.names = pstrdup(values[2]);
 }
 
-static void
-take_in_clear(char *const *values, void *argument)
-{
-	((Facts *) argument)->in_clear = true;
-}
-
 /* False: "problem" says why it has not told. */
 static bool
 ask(PgrInstallation *it, int node, Facts *facts, char *problem, size_t size)
@@ -115,13 +99,8 @@ ask(PgrInstallation *it, int node, Facts *facts, char *problem, size_t size)
 			(void) pgr_query_ask(&query, SYNC, take_sync, it);
 		if (facts->version != 0 && it->runs[node])
 			facts->files = pgr_own_files_ask(&query);
-		if (facts->version != 0)
-			(void) pgr_query_ask(&query, IN_CLEAR, take_in_clear, facts);
 		pgr_query_close(&query);
 	}
-	facts->node = node;
-	if (facts->in_clear)
-		it->in_clear_with = pstrdup(it->config.nodes[node].name);
 	explicit_bzero(conninfo, sizeof(conninfo));
 	CHECK_FOR_INTERRUPTS();
 	strlcpy(problem, query.problem, size);
@@ -167,35 +146,6 @@ ask_all(PgrInstallation *it)
 					 "nodes' password, set pg_replica.passfile here to a file that has it.")));
 }
 
-static char *
-setting_in(const char *files, const char *name)
-{
-	const char *const kinds[] = {PGR_FILES_AUTO, PGR_FILES_OPEN, PGR_FILES_CONF};
-	char *value = NULL;
-
-	for (size_t i = 0; i < lengthof(kinds) && files != NULL && value == NULL; i++)
-		value = pgr_fact_find(files, psprintf("%s%s", kinds[i], name));
-	return value != NULL ? value : "";
-}
-
-char *
-pgr_running_cluster_setting(const PgrInstallation *it, const char *name)
-{
-	return setting_in(it->files, name);
-}
-
-/* Options that work on the other nodes can fail here: this host may have a root.crt, or be admitted by "trust". */
-static bool
-logs_in_with_their_options(PgrInstallation *it, const Facts *told)
-{
-	Facts facts = {0};
-	char problem[512];
-
-	pgr_conninfo_options = setting_in(told->files, "pg_replica.conninfo_options");
-	return pgr_session_value(ONLY_DEMAND_TLS, pgr_conninfo_options) != NULL &&
-		   ask(it, told->node, &facts, problem, sizeof(problem));
-}
-
 void
 pgr_running_cluster_ask(PgrInstallation *it, int *major, uint64 *system_identifier)
 {
@@ -217,7 +167,6 @@ pgr_running_cluster_ask(PgrInstallation *it, int *major, uint64 *system_identifi
 		pgr_passfile = it->passfile;
 		pgr_conninfo_options = it->conninfo_options;
 		facts = ask_all(it);
-		it->options_work = !it->witness && it->conninfo_options[0] == '\0' && logs_in_with_their_options(it, &facts);
 	}
 	PG_FINALLY();
 	{

@@ -181,6 +181,7 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 		pgr_existing_files_refuse_former_cluster(it);
 		pgr_existing_files_check(it);
 		pgr_trust_refuse_dormant(it);
+		pgr_install_refuse_unprotected(it);
 		pgr_migration_prepare(it, true);
 	}
 
@@ -425,7 +426,7 @@ pgr_sql_join(PG_FUNCTION_ARGS)
 	pgr_trust_refuse_dormant(it);
 	if (!keeps_data)
 		pgr_trust_refuse_beyond_cluster(it);
-	pgr_install_refuse_without_certificate(it);
+	pgr_install_refuse_unprotected(it);
 	pgr_migration_prepare(it, false);
 	if (!write)
 		pgr_install_describe(it, &by_hand);

@@ -24,7 +24,6 @@
 #include "node/sync_setting.h"
 #include "node/trace.h"
 #include "peers/connections.h"
-#include "peers/encryption.h"
 #include "receiver/gate.h"
 #include "rejoin/order.h"
 #include "settings/settings.h"
@@ -409,7 +408,6 @@ turn(PgrLoop *loop)
 	pgr_loop_heartbeat(now);
 	loop->stored_for_ms = 0;
 	refresh_addresses(loop, now);
-	pgr_encryption_tick();
 	pgr_connections_tick(now);
 	pgr_twins_tick(now);
 	/* Before any event that lets the core find a majority silent after a stall. */

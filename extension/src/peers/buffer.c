@@ -10,7 +10,6 @@
 #include "peers/internal.h"
 
 #define IN_MIN 1024
-#define READ_PER_TURN (64 * 1024)
 #define FRAME_MAX PGR_FRAME_SIZE(PGR_FRAME_PAYLOAD_MAX)
 
 /* TLS adds some bytes to each record, and a host's OpenSSL may be configured to fill the last one up. */
@@ -150,21 +149,15 @@ read_records(PgrConnection *c)
 bool
 pgr_buffer_read(PgrConnection *c)
 {
-	int32 limit = FRAME_MAX;
-	int32 wanted = IN_MIN;
+	int32 wanted = IN_MIN - (c->in_length - c->in_at);
 
 	/* A dialler decrypts nothing: any byte after the handshake ends its connection. */
-	if (c->tls != NULL && c->state == PGR_CONNECTION_ESTABLISHED && !c->outgoing)
+	if (c->state == PGR_CONNECTION_ESTABLISHED && !c->outgoing)
 		return read_records(c);
-	/* Memory is given only to whom we believe, and only as frames need it. */
-	if (c->state != PGR_CONNECTION_ESTABLISHED)
-		limit = IN_MIN;
-	else if (c->in_length - c->in_at >= PGR_FRAME_HEAD)
-		wanted = Max(pgr_frame_size(c->in + c->in_at) - (c->in_length - c->in_at), 1);
-	wanted = Min(wanted, limit - (c->in_length - c->in_at));
-	if (wanted <= 0 || !reserve(&c->in, &c->in_capacity, &c->in_at, &c->in_length, wanted, limit))
+	/* More memory is given only to whom we believe. */
+	if (wanted <= 0 || !reserve(&c->in, &c->in_capacity, &c->in_at, &c->in_length, wanted, IN_MIN))
 		c->ended = true;
 	else
-		c->in_length += receive(c, c->in + c->in_length, Min(c->in_capacity - c->in_length, READ_PER_TURN));
+		c->in_length += receive(c, c->in + c->in_length, c->in_capacity - c->in_length);
 	return true;
 }

@@ -79,23 +79,12 @@ note_refusal(int node, PgrFinding which, const char *text)
 	pgr_finding_set(which, text);
 }
 
-/* The last messages on a replaced connection may be lost, so the core hears of its end. */
-static void
-close_replaced(int node)
-{
-	if (pgr_peers[node].replaced.state == PGR_CONNECTION_UNUSED)
-		return;
-	pgr_connections_drop(&pgr_peers[node].replaced);
-	pgr_connections_report(PGR_NET_LOST, node, 0);
-}
-
 /* The connection ended by itself: tell the core, and look what is left. */
 static void
 lose(PgrConnection *c, int64 now)
 {
 	bool was_established = c->state == PGR_CONNECTION_ESTABLISHED;
 	bool outgoing = c->outgoing;
-	bool superseded = c->superseded;
 	int node = c->node;
 
 	if (c->state == PGR_CONNECTION_DIALLING)
@@ -105,7 +94,6 @@ lose(PgrConnection *c, int64 now)
 	{
 		PgrPeer *peer = &pgr_peers[node];
 
-		close_replaced(node);
 		peer->dial_at_ms = now + peer->retry_ms;
 		peer->retry_ms = Min(peer->retry_ms * 2, PGR_NET_RETRY_MAX_MS);
 		peer->next_address = was_established ? 0 : peer->next_address + 1;
@@ -114,21 +102,14 @@ lose(PgrConnection *c, int64 now)
 		else
 			pgr_addresses_resolve_soon();
 	}
-	if (was_established && node >= 0 && !superseded)
+	if (was_established && node >= 0)
 		pgr_probe_begin(node, now);
-}
-
-/* The connection on which messages leave for a node. */
-static PgrConnection *
-carrier(int node)
-{
-	return pgr_peers[node].replaced.state != PGR_CONNECTION_UNUSED ? &pgr_peers[node].replaced : &pgr_connections[node];
 }
 
 bool
 pgr_connections_send(int node, const uint8 *payload, int32 length)
 {
-	PgrConnection *c = carrier(node);
+	PgrConnection *c = &pgr_connections[node];
 
 	if (c->state != PGR_CONNECTION_ESTABLISHED || c->ended || c->out_length - c->out_at > PGR_NET_QUEUE_MAX ||
 		length < 1 || length > PGR_FRAME_PAYLOAD_MAX)
@@ -137,11 +118,6 @@ pgr_connections_send(int node, const uint8 *payload, int32 length)
 		!pgr_frame_encode(c->out + c->out_length, c->key, c->sequence, payload, length))
 		return false;
 	c->sequence++;
-	if (c->tls == NULL)
-	{
-		c->out_length += PGR_FRAME_SIZE(length);
-		return true;
-	}
 	/* The frame lies behind the queue, and its records take its place. */
 	c->ended = !pgr_tls_encrypt(c->tls, c->out + c->out_length, PGR_FRAME_SIZE(length));
 	return !c->ended && pgr_buffer_queue_records(c);
@@ -151,8 +127,8 @@ void
 pgr_connections_flush_all(void)
 {
 	for (int node = 0; node < pgr_config.n_nodes; node++)
-		if (carrier(node)->out_at < carrier(node)->out_length)
-			pgr_buffer_flush(carrier(node));
+		if (pgr_connections[node].out_at < pgr_connections[node].out_length)
+			pgr_buffer_flush(&pgr_connections[node]);
 }
 
 void
@@ -208,25 +184,6 @@ dial(int node, int64 now)
 		dialled(c, error, now);
 }
 
-/*
- * When pg_replica.raft_tls changes, all nodes dial anew at once, and between distant ones that takes longer than a
- * lease.  So the old connection carries our messages until the one attempt to replace it has ended, well or not.
- */
-static void
-keep_connected(int node, int64 now)
-{
-	PgrConnection *c = &pgr_connections[node];
-
-	if (c->state == PGR_CONNECTION_ESTABLISHED && !c->ended && pgr_handshake_is_outdated(c))
-	{
-		pgr_peers[node].replaced = *c;
-		*c = (PgrConnection){.fd = -1, .node = -1};
-	}
-	dial(node, now);
-	if (c->state == PGR_CONNECTION_UNUSED)
-		close_replaced(node);
-}
-
 void
 pgr_connections_tick(int64 now)
 {
@@ -246,7 +203,7 @@ pgr_connections_tick(int64 now)
 	}
 	for (int node = 0; node < pgr_config.n_nodes; node++)
 		if (node != pgr_config.self)
-			keep_connected(node, now);
+			dial(node, now);
 }
 
 int64
@@ -343,7 +300,6 @@ on_readable(PgrConnection *c, int64 now)
 		pgr_addresses_reached(c->node, &c->remote);
 		ereport(DEBUG1, (errmsg_internal("pg_replica speaks version %u of the protocol with node \"%s\"", c->version,
 										 pgr_config.nodes[c->node].name)));
-		close_replaced(c->node);
 		pgr_connections_report(PGR_NET_CONNECTED, c->node, 0);
 	}
 	else if (c->ended && c->state == PGR_CONNECTION_SECURING)
@@ -423,8 +379,7 @@ take_frame(PgrConnection *c, PgrNetEvent *event)
 		case PGR_FRAME_COMPLETE:
 			event->kind = PGR_NET_MESSAGE;
 			strlcpy(event->name, pgr_handshake_name(c), sizeof(event->name));
-			if (c->sequence++ == 0)
-				pgr_handshake_drop_superseded(c);
+			c->sequence++;
 			c->heard_ms = pgr_now_ms();
 			frame_in_use = c;
 			c->in_lent = size;
@@ -465,10 +420,7 @@ pgr_connections_close(void)
 {
 	pgr_listen_close();
 	for (int i = 0; i < PGR_MAX_NODES; i++)
-	{
 		pgr_probe_cancel(i);
-		pgr_connections_drop(&pgr_peers[i].replaced);
-	}
 	for (int i = 0; i < PGR_NET_CONNECTIONS; i++)
 		pgr_connections_drop(&pgr_connections[i]);
 }

@@ -16,23 +16,26 @@
  * follows is of that version.  Hello and challenge themselves never change,
  * so that nodes of any two releases can tell each other why they do not talk.
  *
- * With version 2 the handshake of TLS follows the proofs, so a stranger does
- * not reach OpenSSL.  The proofs cover the versions that were offered and
- * chosen, and a failure of TLS never leads to version 1: without the secret
- * nobody can make two nodes that offer TLS do without it.
+ * The handshake of TLS follows the proofs, so a stranger does not reach OpenSSL.
+ * Version 1 had none, and is refused.  The proofs cover the versions that were
+ * offered and chosen.
  *
  * Behind the name of the listener join() says which list of servers it was
  * called with.  The server where found() was called demands its own.
  */
 #include "postgres.h"
 
+#include <sys/socket.h>
+
 #include "base/bytes.h"
 #include "peers/internal.h"
 
 #define MAGIC_HELLO 0x50475231	   /* "PGR1" */
 #define MAGIC_CHALLENGE 0x50475232 /* "PGR2" */
+#define VERSION_CLEAR 1
 
-PgrNetVersions pgr_handshake_versions = {.oldest = 1, .newest = 1};
+PgrNetVersions pgr_handshake_versions = {.oldest = 2, .newest = 2};
+uint8 pgr_handshake_note = PGR_NOTE_NONE;
 bool pgr_handshake_welcomes_others = false;
 uint32 pgr_handshake_list = 0;
 bool (*pgr_handshake_is_twin)(const PgrConnection *caller) = NULL;
@@ -53,7 +56,8 @@ bool (*pgr_handshake_is_twin)(const PgrConnection *caller) = NULL;
 
 /* offsets in the challenge */
 #define CHALLENGE_VERSION 4
-#define CHALLENGE_VERDICT 6
+#define CHALLENGE_NOTE 6
+#define CHALLENGE_VERDICT 7
 #define CHALLENGE_START 8
 #define CHALLENGE_NONCE 16
 
@@ -70,23 +74,44 @@ typedef enum Verdict
 	VERDICT_OTHER_LIST
 } Verdict;
 
-bool
-pgr_handshake_begin(PgrConnection *c)
+static bool
+write_hello(uint8 *hello, int node)
 {
-	uint8 *hello = c->transcript;
-
 	memset(hello, 0, PGR_NET_HELLO_SIZE);
 	pgr_store_u32(hello, MAGIC_HELLO);
 	pgr_store_u16(hello + HELLO_NEWEST, pgr_handshake_versions.newest);
 	pgr_store_u16(hello + HELLO_OLDEST, pgr_handshake_versions.oldest);
 	strlcpy((char *) hello + HELLO_FROM, pgr_config.nodes[pgr_config.self].name, PGR_NAME_SIZE);
-	strlcpy((char *) hello + HELLO_TO, pgr_config.nodes[c->node].name, PGR_NAME_SIZE);
+	strlcpy((char *) hello + HELLO_TO, pgr_config.nodes[node].name, PGR_NAME_SIZE);
 	pgr_store_u32(hello + HELLO_LIST, pgr_handshake_list);
 	pgr_store_u64(hello + HELLO_START, (uint64) pgr_connections_start_number);
-	if (!pgr_auth_nonce(hello + HELLO_NONCE))
-		return false;
+	return pgr_auth_nonce(hello + HELLO_NONCE);
+}
+
+bool
+pgr_handshake_begin(PgrConnection *c)
+{
 	c->state = PGR_CONNECTION_GREETED;
-	return pgr_buffer_queue(c, hello, PGR_NET_HELLO_SIZE);
+	return write_hello(c->transcript, c->node) && pgr_buffer_queue(c, c->transcript, PGR_NET_HELLO_SIZE);
+}
+
+/* Version 1 is offered, too.  Otherwise a clear node would log that it needs the new release, and be restarted next. */
+PgrGreeting
+pgr_handshake_greet(int fd, int node)
+{
+	uint8 hello[PGR_NET_HELLO_SIZE];
+	uint8 challenge[PGR_NET_CHALLENGE_SIZE];
+
+	if (!write_hello(hello, node))
+		return PGR_GREETING_NONE;
+	pgr_store_u16(hello + HELLO_OLDEST, VERSION_CLEAR);
+	if (send(fd, hello, sizeof(hello), MSG_NOSIGNAL) != sizeof(hello) ||
+		recv(fd, challenge, sizeof(challenge), MSG_WAITALL) != sizeof(challenge) ||
+		pgr_load_u32(challenge) != MAGIC_CHALLENGE || challenge[CHALLENGE_VERDICT] != VERDICT_WELCOME)
+		return PGR_GREETING_NONE;
+	if (pgr_load_u16(challenge + CHALLENGE_VERSION) == VERSION_CLEAR)
+		return PGR_GREETING_CLEAR;
+	return challenge[CHALLENGE_NOTE] == 0 ? PGR_GREETING_FORMER : PGR_GREETING_PRESENT;
 }
 
 const char *
@@ -130,6 +155,9 @@ other_version(PgrConnection *c, uint16 theirs)
 	static char text[256];
 
 	c->version = PGR_NET_NO_VERSION;
+	if (theirs == VERSION_CLEAR)
+		return "it runs without encryption; encrypt first, with pg_replica.raft_tls = on there (see \"Encrypt first\" "
+			   "in upgrades.md)";
 	snprintf(text, sizeof(text),
 			 "it speaks version %u of the protocol of pg_replica, this node %u to %u; install a newer release of "
 			 "pg_replica %s",
@@ -197,7 +225,8 @@ on_hello(PgrConnection *c, const uint8 *hello, const char **problem)
 												 : pgr_load_u16(hello + HELLO_NEWEST) < pgr_handshake_versions.oldest
 													 ? pgr_handshake_versions.oldest
 													 : pgr_handshake_versions.newest);
-	challenge[CHALLENGE_VERDICT + 1] = (uint8) verdict;
+	challenge[CHALLENGE_NOTE] = pgr_handshake_note;
+	challenge[CHALLENGE_VERDICT] = (uint8) verdict;
 	pgr_store_u64(challenge + CHALLENGE_START, (uint64) pgr_connections_start_number);
 	if (!pgr_auth_nonce(challenge + CHALLENGE_NONCE))
 	{
@@ -240,12 +269,12 @@ on_challenge(PgrConnection *c, const uint8 *challenge, const char **problem)
 
 	if (pgr_load_u32(challenge) != MAGIC_CHALLENGE)
 		*problem = verdict_text(-1);
-	else if (challenge[CHALLENGE_VERDICT + 1] == VERDICT_OTHER_VERSION ||
-			 (challenge[CHALLENGE_VERDICT + 1] == VERDICT_WELCOME &&
+	else if (challenge[CHALLENGE_VERDICT] == VERDICT_OTHER_VERSION ||
+			 (challenge[CHALLENGE_VERDICT] == VERDICT_WELCOME &&
 			  (version < pgr_handshake_versions.oldest || version > pgr_handshake_versions.newest)))
 		*problem = other_version(c, version);
-	else if (challenge[CHALLENGE_VERDICT + 1] != VERDICT_WELCOME)
-		*problem = verdict_text(challenge[CHALLENGE_VERDICT + 1]);
+	else if (challenge[CHALLENGE_VERDICT] != VERDICT_WELCOME)
+		*problem = verdict_text(challenge[CHALLENGE_VERDICT]);
 	else
 	{
 		c->version = version;
@@ -259,36 +288,13 @@ on_challenge(PgrConnection *c, const uint8 *challenge, const char **problem)
 	return false;
 }
 
-static bool
-has_same_caller(const PgrConnection *other, const PgrConnection *c)
-{
-	return other != c && other->state == PGR_CONNECTION_ESTABLISHED &&
-		   strcmp(pgr_handshake_name(other), pgr_handshake_name(c)) == 0;
-}
-
-/*
- * A node that connects anew has given up its former connection.  But the same process may be replacing it, and then
- * speaks on it until it knows that the new one stands.
- */
+/* A node that connects anew has given up its former connection. */
 static void
 drop_older(const PgrConnection *c)
 {
 	for (PgrConnection *old = pgr_connections + PGR_MAX_NODES; old < pgr_connections + pgr_connections_used; old++)
-	{
-		if (!has_same_caller(old, c))
-			continue;
-		if (old->superseded || pgr_load_u64(old->transcript + HELLO_START) != pgr_load_u64(c->transcript + HELLO_START))
-			pgr_connections_drop(old);
-		else
-			old->superseded = true;
-	}
-}
-
-void
-pgr_handshake_drop_superseded(const PgrConnection *c)
-{
-	for (PgrConnection *old = pgr_connections + PGR_MAX_NODES; old < pgr_connections + pgr_connections_used; old++)
-		if (has_same_caller(old, c) && old->superseded)
+		if (old != c && old->state == PGR_CONNECTION_ESTABLISHED &&
+			strcmp(pgr_handshake_name(old), pgr_handshake_name(c)) == 0)
 			pgr_connections_drop(old);
 }
 
@@ -306,7 +312,10 @@ establish(PgrConnection *c)
 		return;
 	note_start_number(c, (int64) pgr_load_u64(start));
 	if (c->outgoing)
+	{
+		pgr_peers[c->node].note = c->transcript[PGR_NET_HELLO_SIZE + CHALLENGE_NOTE];
 		return;
+	}
 
 	/* A node that has reached us is up, so we dial it at once. */
 	pgr_peers[c->node].retry_ms = PGR_NET_RETRY_MIN_MS;
@@ -316,11 +325,6 @@ establish(PgrConnection *c)
 static void
 on_both_proved(PgrConnection *c)
 {
-	if (c->version != PGR_NET_VERSION_TLS)
-	{
-		establish(c);
-		return;
-	}
 	c->state = PGR_CONNECTION_SECURING;
 	/* The listener waits for two more answers. */
 	c->deadline_ms += PGR_NET_HANDSHAKE_MS;
@@ -452,18 +456,6 @@ pgr_handshake_advance(PgrConnection *c, const char **problem)
 			return false;
 	}
 	return c->state != PGR_CONNECTION_SECURING || advance_tls(c, problem);
-}
-
-/* A node whose offer has changed dials anew, and so the others learn of it from the version of that connection. */
-bool
-pgr_handshake_is_outdated(const PgrConnection *c)
-{
-	for (const PgrConnection *back = pgr_connections + PGR_MAX_NODES; back < pgr_connections + pgr_connections_used;
-		 back++)
-		if (back->state == PGR_CONNECTION_ESTABLISHED && back->node == c->node && back->version != c->version &&
-			back->since_ms >= c->since_ms)
-			return true;
-	return pgr_load_u16(c->transcript + HELLO_NEWEST) != pgr_handshake_versions.newest;
 }
 
 void

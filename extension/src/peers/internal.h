@@ -42,8 +42,17 @@ typedef struct PgrNetVersions
 } PgrNetVersions;
 
 #define PGR_NET_NO_VERSION (-1) /* none that both speak */
-#define PGR_NET_VERSION_CLEAR 1
-#define PGR_NET_VERSION_TLS 2 /* the same frames, inside TLS */
+
+/* A byte of the challenge, with which found() tells join() its mode (install/reception.c).  Up to 1.8.0 it is 0. */
+#define PGR_NOTE_NONE 1
+
+typedef enum PgrGreeting
+{
+	PGR_GREETING_NONE,	 /* no node of this cluster answers */
+	PGR_GREETING_CLEAR,	 /* release 1.8.0 or earlier, without TLS */
+	PGR_GREETING_FORMER, /* the same with TLS */
+	PGR_GREETING_PRESENT
+} PgrGreeting;
 
 typedef struct PgrConnection
 {
@@ -58,12 +67,11 @@ typedef struct PgrConnection
 	PgrAddress remote;
 	int version;		/* of what follows the challenge */
 	bool is_twin;		/* the listener hears this node from another address */
-	bool superseded;	/* the dialler has made another one, on which it has not spoken yet */
 	bool former_secret; /* both prove themselves with the one that is being replaced */
 	uint8 transcript[PGR_NET_TRANSCRIPT_SIZE];
 	uint8 key[PGR_MAC_SIZE];
 	uint64 sequence; /* of the next frame */
-	PgrTls *tls;	 /* NULL: frames travel in clear */
+	PgrTls *tls;	 /* NULL until both are proved */
 
 	/* received, decrypted and not yet used: [in_at, in_length) */
 	uint8 *in;
@@ -92,8 +100,8 @@ typedef struct PgrPeer
 	bool former_secret; /* it refused our new one: it may not have it yet */
 	int64 complained_ms;
 	int complain_every_ms;
-	int complaints;			/* not logged since */
-	PgrConnection replaced; /* carries our messages while a connection of another version is made */
+	int complaints; /* not logged since */
+	uint8 note;		/* of its last challenge */
 } PgrPeer;
 
 /*
@@ -127,6 +135,7 @@ extern bool pgr_buffer_queue_records(PgrConnection *c);
 
 /* peers/handshake.c */
 extern PgrNetVersions pgr_handshake_versions;
+extern uint8 pgr_handshake_note;
 extern bool pgr_handshake_welcomes_others;
 extern uint32 pgr_handshake_list; /* of join() and found() alone: which list of servers was asked for */
 extern bool (*pgr_handshake_is_twin)(const PgrConnection *caller); /* NULL: nobody is */
@@ -135,11 +144,8 @@ extern bool pgr_handshake_begin(PgrConnection *c);
 /* False: "problem" says why the connection must be closed. */
 extern bool pgr_handshake_advance(PgrConnection *c, const char **problem);
 
-/* The first frame of a caller has come on this connection, so none may follow on its former one. */
-extern void pgr_handshake_drop_superseded(const PgrConnection *c);
-
-/* Would the two nodes of an established connection that we dialled agree on another version now? */
-extern bool pgr_handshake_is_outdated(const PgrConnection *c);
+/* Asks a node for its challenge on a socket that blocks, and proves nothing. */
+extern PgrGreeting pgr_handshake_greet(int fd, int node);
 
 /* As the node that has called us names itself. */
 extern const char *pgr_handshake_name(const PgrConnection *c);

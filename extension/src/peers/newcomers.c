@@ -23,7 +23,6 @@ pgr_newcomers_meet(void)
 		{
 			pgr_probe_cancel(node);
 			pgr_connections_drop(&pgr_connections[node]);
-			pgr_connections_drop(&pgr_peers[node].replaced);
 			pgr_peers[node] = (PgrPeer){.retry_ms = PGR_NET_RETRY_MIN_MS};
 		}
 		met[node] = pgr_config.nodes[node];

@@ -10,22 +10,22 @@
  */
 #include "postgres.h"
 
-#include "peers/tls.h"
-
-#ifdef USE_OPENSSL
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+
+#include "peers/tls.h"
+
+#if OPENSSL_VERSION_NUMBER < 0x10101000L || defined(LIBRESSL_VERSION_NUMBER)
+#error "pg_replica needs OpenSSL 1.1.1 or later"
 #endif
 
-static char problem[200] = "this server was built without OpenSSL 1.1.1 or later";
+static char problem[200];
 
 const char *
 pgr_tls_problem(void)
 {
 	return problem;
 }
-
-#if defined(USE_OPENSSL) && OPENSSL_VERSION_NUMBER >= 0x10101000L && !defined(LIBRESSL_VERSION_NUMBER)
 
 /* These belong to version 2 of the protocol.  The defaults of two hosts might have nothing in common. */
 #define SUITE "TLS_AES_256_GCM_SHA384"
@@ -193,87 +193,3 @@ pgr_tls_decrypt(PgrTls *tls, uint8 *plain, int32 size)
 	note_tls_problem("the other end has ended it");
 	return -1;
 }
-
-/* One step of the trial: "from" goes on with its handshake, and "to" gets what it says. */
-static PgrTlsProgress
-pass_tls_flight(PgrTls *from, PgrTls *to)
-{
-	PgrTlsProgress progress = pgr_tls_shake_hands(from);
-	uint8 bytes[1024];
-	int32 n;
-
-	while ((n = pgr_tls_take(from, bytes, sizeof(bytes))) > 0)
-		if (!pgr_tls_give(to, bytes, n))
-			return PGR_TLS_FAILED;
-	return progress;
-}
-
-/* A host's crypto policy would fail the handshake on all nodes at once, and that must not be found out on the wire. */
-const char *
-pgr_tls_obstacle(void)
-{
-	static const uint8 key[PGR_MAC_SIZE] = {0};
-	PgrTls *dialler = pgr_tls_open(true, key);
-	PgrTls *listener = pgr_tls_open(false, key);
-	bool works = dialler != NULL && listener != NULL && pass_tls_flight(dialler, listener) == PGR_TLS_WAITS &&
-				 pass_tls_flight(listener, dialler) == PGR_TLS_WAITS &&
-				 pass_tls_flight(dialler, listener) == PGR_TLS_READY &&
-				 pass_tls_flight(listener, dialler) == PGR_TLS_READY;
-
-	pgr_tls_free(dialler);
-	pgr_tls_free(listener);
-	return works ? NULL : problem;
-}
-
-#else
-
-/* Without OpenSSL no node offers TLS, so no end is ever opened. */
-
-const char *
-pgr_tls_obstacle(void)
-{
-	return problem;
-}
-
-PgrTls *
-pgr_tls_open(bool dials, const uint8 key[PGR_MAC_SIZE])
-{
-	return NULL;
-}
-
-void
-pgr_tls_free(PgrTls *tls)
-{
-}
-
-bool
-pgr_tls_give(PgrTls *tls, const uint8 *bytes, int32 length)
-{
-	return false;
-}
-
-int32
-pgr_tls_take(PgrTls *tls, uint8 *bytes, int32 size)
-{
-	return 0;
-}
-
-PgrTlsProgress
-pgr_tls_shake_hands(PgrTls *tls)
-{
-	return PGR_TLS_FAILED;
-}
-
-bool
-pgr_tls_encrypt(PgrTls *tls, const uint8 *plain, int32 length)
-{
-	return false;
-}
-
-int32
-pgr_tls_decrypt(PgrTls *tls, uint8 *plain, int32 size)
-{
-	return -1;
-}
-
-#endif

@@ -20,9 +20,6 @@ typedef enum PgrTlsProgress
 	PGR_TLS_FAILED
 } PgrTlsProgress;
 
-/* NULL if two ends in the memory of this process can talk to each other, else why they cannot. */
-extern const char *pgr_tls_obstacle(void);
-
 /* "key" is the session key of the connection.  NULL: see pgr_tls_problem(). */
 extern PgrTls *pgr_tls_open(bool dials, const uint8 key[PGR_MAC_SIZE]);
 extern void pgr_tls_free(PgrTls *tls);

@@ -5,6 +5,9 @@
 #include "postgres.h"
 #include "base/compat.h"
 
+#include <unistd.h>
+
+#include "base/libpq_options.h"
 #include "base/text.h"
 #include "peers/addresses.h"
 #include "remote/conninfo.h"
@@ -21,6 +24,8 @@
 	"-c idle_in_transaction_session_timeout=0 -c default_transaction_isolation=read\\ committed"
 #define SESSION_OPTIONS COMMON_OPTIONS " -c default_transaction_read_only=off"
 #define MORE_OPTIONS PGR_SINCE_17(" -c transaction_timeout=0")
+
+#define NO_FILE "/dev/null/none"
 
 extern char **environ;
 
@@ -159,13 +164,51 @@ append_manners(char *out, size_t size, const char *dbname, const char *options)
 		   append_setting(out, size, "client_encoding", dbname != NULL ? "SQL_ASCII" : NULL);
 }
 
+static bool
+is_in_home(const char *name)
+{
+	char home[MAXPGPATH];
+
+	return get_home_path(home) && access(pgr_sprintf("%s/%s", home, name), F_OK) == 0;
+}
+
+/* A node without one is admitted by "trust" or a certificate, and has no secret that a login could be bound to. */
+static bool
+has_password(const char *options)
+{
+	return pgr_passfile[0] != '\0' || pgr_options_have(options, "password", NULL) ||
+		   pgr_options_have(options, "passfile", NULL) || getenv("PGPASSWORD") != NULL ||
+		   getenv("PGPASSFILE") != NULL || is_in_home(".pgpass");
+}
+
+/*
+ * Begins a conninfo with the operator's options, and before them what the nodes demand by default.  Channel binding
+ * proves that the other end of TLS knows the password, so no certificate is verified.  libpq would fail because of a
+ * root.crt in the home directory, and of a home directory that cannot be read.
+ */
+static bool
+begin_conninfo(char *out, size_t size, const char *where)
+{
+	char options[PGR_CONNINFO_SIZE];
+
+	snprintf(options, sizeof(options), "%s %s", pgr_conninfo_options, where);
+	out[0] = '\0';
+	if (!pgr_options_choose_encryption(options))
+		snprintf(out, size, "sslmode=require gssencmode=disable sslrootcert=" NO_FILE " %s%s",
+				 pgr_options_have(options, "sslcert", NULL) || is_in_home(".postgresql/postgresql.crt")
+					 ? ""
+					 : "sslcert=" NO_FILE " ",
+				 has_password(options) ? "channel_binding=require " : "");
+	return strlcat(out, pgr_conninfo_options, size) < size;
+}
+
 /* User and password file may be others there.  The options leave default_transaction_read_only alone, so that the
  * server can tell it. */
 bool
 pgr_conninfo_elsewhere(char *out, size_t size, const char *where, const PgrServer *only, const char *dbname,
 					   const char *application_name)
 {
-	return strlcpy(out, pgr_conninfo_options, size) < size && append_setting(out, size, "user", pgr_replication_user) &&
+	return begin_conninfo(out, size, where) && append_setting(out, size, "user", pgr_replication_user) &&
 		   append_setting(out, size, "passfile", pgr_passfile) &&
 		   append_setting(out, size, "target_session_attrs", "read-write") && strlcat(out, " ", size) < size &&
 		   strlcat(out, where, size) < size && append_setting(out, size, "host", only->host) &&
@@ -180,7 +223,7 @@ bool
 pgr_conninfo(char *out, size_t size, int node, const char *dbname, const char *application_name)
 {
 	/* If a parameter is given twice, libpq takes the last one, which is ours. */
-	if (strlcpy(out, pgr_conninfo_options, size) >= size || node < 0 || node >= pgr_config.n_nodes)
+	if (!begin_conninfo(out, size, "") || node < 0 || node >= pgr_config.n_nodes)
 		return false;
 	return append_host(out, size, node) &&
 		   append_setting(out, size, "port", pgr_sprintf("%d", pgr_config.nodes[node].port)) &&

@@ -75,6 +75,15 @@ follows_tls_error(const char *message, const char *refusal)
 		   strstr(before, "SSL error") != NULL;
 }
 
+/* The server has ssl off, asks for no SCRAM login, or has a certificate such as Ed25519; or libpq has no TLS. */
+static bool
+lacks_protection(const char *message)
+{
+	return strstr(message, "does not support SSL") != NULL || strstr(message, "channel binding required") != NULL ||
+		   strstr(message, "channel binding is required") != NULL || strstr(message, "could not find digest") != NULL ||
+		   strstr(message, "SSL support is not compiled in") != NULL;
+}
+
 static bool
 refused(PgrQuery *query, const char *message, PgrHeard heard)
 {
@@ -82,6 +91,12 @@ refused(PgrQuery *query, const char *message, PgrHeard heard)
 	int length;
 
 	query->outcome = pgr_outcome_of_login(message, heard);
+	query->is_unprotected = lacks_protection(message);
+	if (query->is_unprotected)
+		return pgr_fail(query->problem, sizeof(query->problem),
+						"offers no TLS with channel binding; encrypt first (see \"Encrypt first\" in upgrades.md), or "
+						"choose an sslmode in pg_replica.conninfo_options: %s",
+						message);
 	if (text == NULL)
 	{
 		const char *flaw = strstr(message, "no password supplied") != NULL ? pgr_password_file_flaw() : NULL;
@@ -259,6 +274,7 @@ pgr_query_connect(PgrQuery *query, const char *conninfo)
 
 	query->connection = NULL;
 	query->outcome = PGR_OUTCOME_UNKNOWN;
+	query->is_unprotected = false;
 	query->sqlstate[0] = query->problem[0] = query->hung[0] = '\0';
 	strlcpy(language, setlocale(LC_MESSAGES, NULL), sizeof(language));
 	(void) setlocale(LC_MESSAGES, "C");

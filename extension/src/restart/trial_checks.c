@@ -27,6 +27,7 @@
 
 #include "base/files.h"
 #include "restart/trial.h"
+#include "settings/certificate.h"
 #include "settings/settings.h"
 
 #define MEGABYTE ((size_t) 1024 * 1024)
@@ -36,6 +37,8 @@
 #define LOSES_VOTE 1
 
 static bool uses_ssl;
+static char *stand_in;
+static const char *(*obstacle_of_others)(void);
 
 static void
 conclude(int status, const char *verdict)
@@ -249,6 +252,7 @@ check_files(void)
 	if (is_trial_of_files())
 		SetConfigOption("log_min_messages", "log", PGC_SUSET, PGC_S_OVERRIDE);
 	EnableSSL = uses_ssl;
+	pgr_certificate_use(pgr_certificate_is_made() ? pgr_state_dir : stand_in);
 	if (!load_hba())
 		conclude_after_log(psprintf("hba_file: \"%s\" cannot be loaded, see pg_hba_file_rules", HbaFileName));
 	/* A command that asks a person for the key's passphrase is run only by a real start. */
@@ -301,10 +305,14 @@ static void
 check_at_exit(int code, Datum argument)
 {
 	const PgrNode *self;
+	const char *obstacle;
 
 	if (code != 0)
 		return;
 	check_node();
+	/* set() tries files, and is one way to remove this obstacle. */
+	if (!is_trial_of_files() && (obstacle = obstacle_of_others()) != NULL)
+		conclude(LOSES_VOTE, obstacle);
 	self = &pgr_config.nodes[pgr_config.self];
 	/* A server that has called join() is no node yet. */
 	if (running("pg_replica.nodes") != NULL)
@@ -324,7 +332,7 @@ check_at_exit(int code, Datum argument)
 }
 
 void
-pgr_trial_begin(void)
+pgr_trial_begin(const char *(*obstacle)(void) )
 {
 	const char *data = running("data_directory");
 
@@ -332,6 +340,8 @@ pgr_trial_begin(void)
 		return;
 	/* Relative paths begin in the real data directory.  No exit may remove the postmaster.pid that is there. */
 	on_exit_reset();
+	stand_in = pstrdup(DataDir);
+	obstacle_of_others = obstacle;
 	SetDataDir(data);
 	ChangeToDataDir();
 	/* Postgres would load the key next, and might ask a person for its passphrase. */

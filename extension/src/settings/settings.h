@@ -74,7 +74,6 @@ extern int pgr_clone_max_rate;	 /* kB per second, 0: no limit */
 extern int pgr_crash_restart_grace;
 extern int pgr_last_primary_wait;
 extern bool pgr_allow_other_replication;
-extern bool pgr_raft_tls;
 extern char *pgr_expected_differences;
 extern char *pgr_zone;				   /* shorter than NAMEDATALEN */
 extern char *pgr_http_listen_at;	   /* empty: nowhere */

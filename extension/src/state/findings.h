@@ -24,7 +24,6 @@ typedef enum PgrFinding
 	PGR_FINDING_IS_TWIN,	/* another node takes this server for such a copy */
 	PGR_FINDING_EFFECT,		/* a change by set() does not have its full effect */
 	PGR_FINDING_EDIT,		/* an edit of the shared rules in pg_hba.conf was undone */
-	PGR_FINDING_TLS,		/* Raft traffic is to be encrypted, and this node cannot do that */
 	PGR_FINDING_IDLE_SLOTS, /* the names of physical slots through which this primary sends nothing */
 	PGR_FINDING_COUNT
 } PgrFinding;

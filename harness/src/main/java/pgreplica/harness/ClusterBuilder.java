@@ -197,7 +197,6 @@ public final class ClusterBuilder {
     private Cluster create(int copies) {
         var place = home != null ? home : Homes.ofName(name);
         makeHome(place);
-        if (Boolean.getBoolean("pgreplica.raftTls") && !plain) settings.putIfAbsent("pg_replica.raft_tls", "on");
         Network network = namespaces ? Namespaces.choose(place) : new Loopback();
         var options = new Blueprint.Options(plain, checksums, fsync, configInside, superuser, segmentMegabytes, layout);
         var blueprint = new Blueprint(name, place, version, network, options, settings, PASSWORDS,

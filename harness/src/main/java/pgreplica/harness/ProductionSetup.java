@@ -18,13 +18,9 @@ final class ProductionSetup {
     private ProductionSetup() {}
 
     static Map<String, String> settings(Path home) {
-        // Without sslcert, libpq looks in $HOME, which the servers' user may not read.
         return Map.of("wal_level", "logical", "hot_standby_feedback", "on", "archive_mode", "on",
-                "archive_command", "cp %p " + home + "/production/%f", "ssl", "on",
-                "ssl_cert_file", home + "/production/certificate", "ssl_key_file", home + "/production/key",
-                "pg_replica.conninfo_options", "sslmode=require channel_binding=require sslcert=" + home
-                        + "/production/certificate sslkey=" + home + "/production/key",
-                "pg_replica.raft_tls", "on");
+                "archive_command", "cp %p " + home + "/production/%f",
+                "ssl_cert_file", home + "/production/certificate", "ssl_key_file", home + "/production/key");
     }
 
     /** Makes the archive and the certificate, and moves the founder's database "app" into a tablespace. */

@@ -76,7 +76,6 @@ class InstallTest extends OnMachines {
         for (var machine : machines) {
             makeDebiansCertificate(machine);
             installPackage(machine, readme.install());
-            append(machine, "postgresql.conf", readme.settings());
         }
         var db2 = machines.get(1);
         var db3 = machines.get(2);
@@ -207,7 +206,7 @@ class InstallTest extends OnMachines {
         var application = readme.connect();
         assertThat(machines.getLast().attempt("postgres", "/", application + " 2>&1").output())
                 .contains("no pg_hba.conf entry");
-        asPostgres(db1, readme.application().replace("hostssl", "host"));
+        asPostgres(db1, readme.application());
         assertThat(awaitOutput(machines.getLast(), application)).endsWith("INSERT 0 1");
         assertThat(asPostgres(db1, "psql -d app -XAtc 'select count(*) from orders'")).isEqualTo("1");
     }

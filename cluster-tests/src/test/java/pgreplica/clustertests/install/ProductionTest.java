@@ -138,7 +138,6 @@ class ProductionTest extends OnMachines {
         for (var node : nodes()) {
             makeDebiansCertificate(node);
             installPackage(node, readme.install());
-            append(node, "postgresql.conf", readme.settings());
         }
         sql(db1, "create table cloned as select '" + PLANTED + " row'");
         var answer = asPostgres(db1, readme.found());

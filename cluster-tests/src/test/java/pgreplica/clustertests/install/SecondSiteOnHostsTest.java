@@ -79,7 +79,7 @@ class SecondSiteOnHostsTest extends OnMachines {
     /** README's cluster, with a shared setting that needs a restart, as after the production checklist. */
     private void installTheFirstSite() throws IOException {
         var readme = Readme.installation();
-        install(first, readme.install(), readme.settings());
+        install(first, readme.install());
         found(first, readme.found(), readme.join(), readme.restart());
         asPostgres(first.getFirst(), readme.application());
         asPostgres(first.getLast(), readme.connect());
@@ -87,11 +87,10 @@ class SecondSiteOnHostsTest extends OnMachines {
                 + " -c \"CALL pg_replica.set('archive_command', 'true')\"");
     }
 
-    private void install(List<Machine> site, String install, List<String> settings) {
+    private void install(List<Machine> site, String install) {
         for (var host : site) {
             makeDebiansCertificate(host);
             installPackage(host, install);
-            append(host, "postgresql.conf", settings);
         }
     }
 
@@ -104,15 +103,14 @@ class SecondSiteOnHostsTest extends OnMachines {
 
     private void installTheSecondSite() throws IOException {
         var heading = "Install the second site";
-        assertThat(block(heading, 1)).isEqualTo(Readme.installation().settings());
-        install(second, command(heading, 0), block(heading, 1));
+        install(second, command(heading, 0));
         asRoot(first.getFirst(), "install -m 644 " + SECRET + " /shared/secret");
         asPostgres(second.getFirst(),
                 command("Prepare the second site", 0).replace("scp db1:" + SECRET, "cp /shared/secret"));
-        found(second, command(heading, 2), command(heading, 3), command(heading, 4));
+        found(second, command(heading, 1), command(heading, 2), command(heading, 3));
         for (var host : machines) {
             asRoot(host, "sed -i 's|^hostssl replication,postgres replicator .*|"
-                    + String.join("\\n", block(heading, 5)) + "|' /etc/postgresql/15/main/pg_hba.conf");
+                    + String.join("\\n", block(heading, 4)) + "|' /etc/postgresql/15/main/pg_hba.conf");
         }
     }
 

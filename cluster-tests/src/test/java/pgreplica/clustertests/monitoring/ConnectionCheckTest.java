@@ -31,7 +31,7 @@ class ConnectionCheckTest {
             var other = standbys.getLast();
             // A server is asked about once it is heard to stream.
             Await.condition(asking + " can connect to " + other, Cluster.PRIMARY_LIMIT,
-                    () -> connection(asking, other).equals("not encrypted"), cluster::describe);
+                    () -> connection(asking, other).equals("TLSv1.3"), cluster::describe);
 
             var passwords = Files.readString(asking.files().passfile());
             Files.writeString(asking.files().passfile(), "*:*:*:*:forgotten\n");
@@ -53,7 +53,7 @@ class ConnectionCheckTest {
                 reader.descendants().forEach(ProcessHandle::destroyForcibly);
                 reader.destroyForcibly();
             }
-            assertThat(connection(asking, other)).isEqualTo("not encrypted");
+            assertThat(connection(asking, other)).isEqualTo("TLSv1.3");
             cluster.awaitWhole();
         });
     }

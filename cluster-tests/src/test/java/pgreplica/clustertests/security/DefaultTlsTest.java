@@ -26,8 +26,8 @@ import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
 
 /**
- * As on Debian, TLS is on, so found() writes a hostssl rule, and libpq has its default sslmode. It repeats a refused
- * login without TLS, and is then refused for a second reason.
+ * found() writes a hostssl rule, and the operator has chosen sslmode=prefer. So libpq repeats a refused login without
+ * TLS, and is then refused for a second reason.
  */
 @Tag("cluster")
 @Tag("turn")
@@ -141,7 +141,8 @@ class DefaultTlsTest {
         for (var node : cluster.nodes()) {
             Files.writeString(node.files().hba(), "local all all trust\n");
             // Without sslcert, libpq looks in $HOME, which the servers' user may not read.
-            var settings = "pg_replica.conninfo_options = 'sslcert=" + pem + ".none'\npg_replica.sync_mode = quorum\n";
+            var settings = "pg_replica.conninfo_options = 'sslmode=prefer sslcert=" + pem + ".none'\n"
+                    + "pg_replica.sync_mode = quorum\n";
             if (founding.contains(node))
                 settings += "ssl = on\nssl_cert_file = '%1$s'\nssl_key_file = '%1$s'\n".formatted(pem);
             Files.writeString(node.files().config(), settings, StandardOpenOption.APPEND);

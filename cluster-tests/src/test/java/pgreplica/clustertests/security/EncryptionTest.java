@@ -25,67 +25,63 @@ import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.clustertests.install.JoinTest;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
-import pgreplica.clustertests.support.Habits;
 import pgreplica.clustertests.support.Links;
 import pgreplica.clustertests.support.Recipe;
+import pgreplica.clustertests.upgrade.EncryptFirstTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
+import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
 
-/** The recipe with which docs/security.md begins, as it is printed, and what is then seen on the network. */
+/** With no setting, nothing passes between the nodes in clear. */
 @Tag("cluster")
 @Tag("turn")
 public class EncryptionTest {
-    public static final String OPTIONS = "sslmode=require channel_binding=require";
-    /** A row of the recipe's last command, up to the value of "ssl". */
+    /** A row of the last command of the manual's check, up to the value of "ssl". */
     public static final String STREAM = "(?m)^ \\w+ +\\| ";
+    private static final String OPTIONS = "sslmode=require channel_binding=require";
     private static final String PAGE = "security.md";
-    private static final String HOME = "/var/lib/postgresql";
     private static final String IN_CLEAR = "Replication will not be encrypted";
+    private static final String WAY_ON = "pg_replica.conninfo_options = 'sslmode=disable'";
 
     private static final String ROW = "a planted row";
+    private static final String PASSWORD = "planted_password";
+    private static final String VERIFIER = "SCRAM-SHA-256$";
     private static final String ZONE = "planted_zone";
     private static final String OF_A_REWIND = "pg_read_binary_file";
     private static final String OF_A_CLONE = "BASE_BACKUP";
+    private static final String OF_A_JOIN = "pg_replica join";
 
     @Test
     @Guards({P11, P12})
     void aNewClusterIsEncryptedAndRefusesAServerWithAnotherSecret() throws IOException {
         try (var cluster = JoinTest.ordinaryServers(4)) {
-            var stranger = cluster.nodes().getLast();
-            for (var node : cluster.nodes()) {
-                append(node, List.of("log_min_messages = debug1"));
-                Files.writeString(node.launchedBy(Habits.atHome(node)).files().hba(), "local all all trust\n");
-            }
+            for (var node : cluster.nodes()) Files.writeString(node.files().hba(), "local all all trust\n");
             cluster.startAll();
             cluster.awaitWhole();
             var nodes = cluster.nodes().subList(0, 3);
             var founder = nodes.getFirst();
+            var stranger = cluster.nodes().getLast();
             // It founds another cluster with two servers that have not called join() yet.
             var others = List.of(stranger, nodes.get(1), nodes.get(2));
-            assertThat(install(stranger, "found('" + listOf(others) + "', replication_user => 'node_replicator')"))
-                    .contains(IN_CLEAR);
+            EncryptFirstTest.turnSslOn(cluster, stranger);
+            install(stranger, "found('" + listOf(others) + "', replication_user => 'node_replicator')");
 
-            for (var node : cluster.nodes()) turnSslOn(cluster, node);
-            for (var node : nodes) append(node, nodesSettings());
             var answer = install(founder, "found('" + listOf(nodes) + "')");
-            assertThat(answer).doesNotContain(IN_CLEAR);
+            assertThat(answer).contains("hostssl replication").doesNotContain(IN_CLEAR);
             var join = JoinTest.joinIn(answer) + ")";
             assertThatThrownBy(
                     () -> install(nodes.get(1), "join('" + listOf(nodes) + "', '" + secretOf(stranger) + "')"))
                     .hasMessageContaining("another secret");
             for (var node : nodes.subList(1, 3)) assertThat(install(node, join)).doesNotContain(IN_CLEAR);
-            // Until the founder restarts, the node that runs talks to its reception.
-            nodes.getLast().restart();
-            nodes.getLast().awaitLog("of the protocol with node \"n1\"", 0, LIMIT);
-            nodes.get(1).restart();
-            founder.restart();
+            nodes.reversed().forEach(Node::restart);
             JoinTest.awaitStates(cluster, "n1 streaming, n2 streaming, n3 streaming");
 
             for (var node : nodes) {
                 awaitEncrypted(cluster, node);
-                assertThat(node.log()).contains("speaks version 2").doesNotContain("speaks version 1");
+                assertThat(node.sql("select from pg_file_settings where name ~ 'ssl'").values())
+                        .as("what a base backup would need on another host").isEmpty();
             }
             hasThePrintedModes(founder);
             isRefused(founder, stranger);
@@ -94,122 +90,69 @@ public class EncryptionTest {
 
     @Test
     @Guards({P11, P12})
-    void aRunningClusterIsEncryptedUnderWrites() throws IOException {
-        try (var cluster = Cluster.of(3).syncMode("quorum").create()) {
-            cluster.nodes().forEach(node -> node.launchedBy(Habits.atHome(node)));
-            cluster.startAll();
-            cluster.awaitWhole().prepareLedger();
-            var primary = cluster.awaitPrimary();
-            var writer = cluster.startWriter().awaitRows(20);
+    void theOperatorsCertificateComesFirstButNotDebians() throws IOException {
+        try (var cluster = Cluster.of(1).start()) {
+            var node = cluster.awaitPrimary();
+            var own = node.sql("show pg_replica.state_dir").single() + "/tls.pem";
+            awaitServed(node, own);
 
-            for (var node : cluster.nodes()) turnSslOn(cluster, node);
-            for (var node : cluster.nodes()) {
-                append(node, nodesSettings());
-                SecretTest.reload(node);
-            }
-            assertThat(recipe(4).outputOn(cluster, primary)).as("the last step before the restart")
-                    .doesNotContain(OPTIONS).containsPattern(STREAM + "f");
-            recipe(3).followOn(cluster, primary);
-            var next = cluster.awaitPrimaryOtherThan(primary);
-            cluster.awaitWhole();
-            for (var node : cluster.nodes()) awaitEncrypted(cluster, node);
-            writer.awaitRows(20).stop();
-
-            assertThat(recipe(4).outputOn(cluster, next)).containsPattern(STREAM + "t")
-                    .doesNotContainPattern(STREAM + "f");
-            assertThat(next.sql("select ssl from pg_stat_replication join pg_stat_ssl using (pid)").column(0))
-                    .containsExactly("t", "t");
-            assertThat(writer.acknowledgedButMissingFrom(next)).isEmpty();
+            var snakeoil = certificate(node, "ssl-cert-snakeoil.pem", "rsa:2048");
+            var chosen = certificate(node, "chosen.pem", "rsa:2048");
+            // The files are named one after the other.
+            node.sql("postgres", "call pg_replica.set('ssl_cert_file', '" + chosen + "')", LIMIT);
+            awaitServed(node, own);
+            node.sql("postgres", "call pg_replica.set('ssl_key_file', '" + chosen + "')", LIMIT);
+            awaitServed(node, chosen);
+            node.sql("postgres", "call pg_replica.set('ssl_cert_file', '" + snakeoil + "')", LIMIT);
+            awaitServed(node, own);
         }
     }
 
     @Test
     @Guards(P12)
-    void joinSaysThatTheClusterHasNoTls() throws IOException {
+    void foundRefusesWhereTheDefaultCannotWork() throws IOException {
         try (var cluster = JoinTest.ordinaryServers(3)) {
-            cluster.startAll();
-            cluster.awaitWhole();
-            var join = JoinTest.joinIn(install(cluster.node("n1"), "found('" + listOf(cluster.nodes()) + "')")) + ")";
-            turnSslOn(cluster, cluster.node("n2"));
-            assertThat(install(cluster.node("n2"), join))
-                    .contains(IN_CLEAR + ", because the connection to n1 has no TLS");
+            var node = cluster.nodes().getFirst();
+            node.start().awaitAccepting(LIMIT);
+            var found = "found('" + listOf(cluster.nodes()) + "', replication_user => 'nodes')";
+            var config = Files.readString(node.files().config());
+            var rules = Files.readString(node.files().hba());
+
+            var edwards = certificate(node, "edwards.pem", "ed25519");
+            append(node, List.of("ssl_cert_file = '" + edwards + "'", "ssl_key_file = '" + edwards + "'"));
+            assertThatThrownBy(() -> install(node, found)).hasMessageContainingAll("Ed25519", WAY_ON);
+            Files.writeString(node.files().config(), config);
+
+            Files.writeString(node.files().hba(), "host replication,postgres nodes 192.0.2.0/24 trust\n" + rules);
+            assertThatThrownBy(() -> install(node, found)).hasMessageContainingAll("line 1 of pg_hba.conf", WAY_ON);
+            Files.writeString(node.files().hba(), rules);
+
+            append(node, List.of("ssl = off"));
+            assertThatThrownBy(() -> install(node, found)).hasMessageContainingAll("ssl is set to off", WAY_ON);
+            assertThat(directoryOf(node)).doesNotExist();
+
+            append(node, List.of(WAY_ON));
+            assertThat(install(node, found)).contains(IN_CLEAR, "    host replication");
         }
     }
 
-    @Test
-    @Guards({P11, P12})
-    void aHostThatIsAddedLaterIsEncryptedToo() throws IOException {
-        try (var cluster = JoinTest.ordinaryServers(5)) {
-            cluster.nodes().forEach(node -> node.launchedBy(Habits.atHome(node)));
-            cluster.startAll();
-            cluster.awaitWhole();
-            var nodes = cluster.nodes().subList(0, 3);
-            var added = cluster.node("n4");
-            for (var node : nodes) turnSslOn(cluster, node);
-            for (var node : nodes) append(node, nodesSettings());
-            var join = JoinTest.joinIn(install(nodes.getFirst(), "found('" + listOf(nodes) + "')")) + ")";
-            for (var node : nodes.subList(1, 3)) install(node, join);
-            nodes.reversed().forEach(node -> node.restart());
-            JoinTest.awaitStates(cluster, "n1 streaming, n2 streaming, n3 streaming");
-            // On a host of its own, the new server would not find the others' certificates.
-            for (var node : nodes) Files.delete(node.files().home().resolve("node.crt"));
-
-            var joinAsFourth = join.replace(listOf(nodes), listOf(cluster.nodes().subList(0, 4)));
-            assertThatThrownBy(() -> install(added, joinAsFourth)).hasMessageContaining("demand TLS");
-            added.awaitLog("Do step 1", 0, LIMIT);
-            assertThat(added.log()).doesNotContain(secretOf(nodes.getFirst()));
-            assertThat(directoryOf(added)).doesNotExist();
-
-            turnSslOn(cluster, added);
-            assertThat(install(added, joinAsFourth)).doesNotContain(IN_CLEAR, "demand TLS", "conninfo_options:");
-            added.restart();
-            JoinTest.awaitStates(cluster, "n1 streaming, n2 streaming, n3 streaming, n4 streaming");
-            assertThat(recipe(4).outputOn(cluster, added)).contains(OPTIONS);
-            assertThat(added.sql("show pg_replica.raft_tls").single()).isEqualTo("on");
-
-            joinsAsBeforeRaftTls(cluster, join.replace(listOf(nodes), listOf(cluster.nodes())));
-        }
-    }
-
-    /** A cluster that only demands TLS admits a server without it, and gives none options that would lock it out. */
-    private static void joinsAsBeforeRaftTls(Cluster cluster, String join) throws IOException {
-        var nodes = cluster.nodes().subList(0, 4);
-        var fresh = cluster.nodes().getLast();
-        for (var node : nodes) node.sql("alter system set pg_replica.raft_tls = off");
-        var rules = Files.readString(fresh.files().hba());
-        assertThat(install(fresh, join)).doesNotContain(IN_CLEAR)
-                .contains("no node could stream from it", "conninfo_options: it demands TLS, and ssl is off");
-
-        for (var node : nodes) {
-            Files.writeString(node.files().hba(), "hostssl all all all trust\n" + Files.readString(node.files().hba()));
-            SecretTest.reload(node);
-            Await.condition(node + " asks for no password", LIMIT,
-                    () -> logIn(node, node, OPTIONS).contains("channel binding required"), node::describe);
-        }
-        Files.writeString(fresh.files().hba(), rules);
-        assertThat(install(fresh, join)).containsPattern("conninfo_options: .*does not work from here");
-    }
-
-    /** All that the nodes send each other passes the links. The run without the recipe is the control. */
+    /** All that the nodes send each other passes the links. The run with sslmode=disable is the control. */
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
     @Guards(P12)
-    void aCaptureShowsNothingOfAFailoverARewindAndAClone(boolean encrypted) throws IOException {
-        try (var cluster = Cluster.of(3).set("pg_replica.zone", ZONE).set("pg_replica.raft_tls", "off").create();
-                var links = new Links(cluster)) {
+    void aCaptureShowsNothingOfAFailoverARewindACloneAndAJoin(boolean byDefault) throws IOException {
+        var builder = Cluster.of(3).set("pg_replica.zone", ZONE);
+        if (!byDefault) builder.set("pg_replica.conninfo_options", "sslmode=disable");
+        try (var cluster = builder.create();
+                var links = new Links(cluster);
+                var outside = JoinTest.ordinaryServers(1)) {
             links.between();
-            var capture = links.capture(ROW, ZONE, OF_A_REWIND, OF_A_CLONE);
-            for (var node : cluster.nodes()) {
-                node.launchedBy(Habits.atHome(node));
-                if (!encrypted) continue;
-                recipe(0).with(HOME, node.files().home().toString()).followOn(cluster, node);
-                append(node, sslSettings(node));
-                append(node, nodesSettings());
-            }
+            var capture = links.capture(ROW, PASSWORD, VERIFIER, ZONE, OF_A_REWIND, OF_A_CLONE, OF_A_JOIN);
             cluster.startAll();
             cluster.awaitWhole().prepareLedger();
             var first = cluster.awaitPrimary();
             first.sql("create table planted as select '" + ROW + "'::text as line");
+            first.sql("postgres", "call pg_replica.set('archive_command', 'true " + PASSWORD + "')", LIMIT);
             cluster.others(first).forEach(standby -> Checks.awaitReceived(standby, first));
 
             Checks.commitUnreplicated(first, 10);
@@ -228,48 +171,67 @@ public class EncryptionTest {
             Checks.logOfRenewal(cluster, second, first);
             var ofClone = capture.take();
 
-            assertThat(ofClone.bytes()).as("the clone has passed the links").isGreaterThan(10_000_000);
-            if (encrypted) {
-                assertThat(List.of(untilFailover.words(), ofRewind.words(), ofClone.words())).containsOnly(Set.of());
+            join(outside.nodes().getFirst(), second, byDefault);
+            var ofJoin = capture.take();
+
+            assertThat(List.of(ofClone.bytes(), ofJoin.bytes())).as("the copies have passed the links")
+                    .allMatch(bytes -> bytes > 10_000_000);
+            if (byDefault) {
+                assertThat(List.of(untilFailover.words(), ofRewind.words(), ofClone.words(), ofJoin.words()))
+                        .containsOnly(Set.of());
             } else {
-                assertThat(untilFailover.words()).contains(ROW, ZONE);
-                assertThat(ofRewind.words()).contains(ROW, ZONE, OF_A_REWIND);
-                assertThat(ofClone.words()).contains(ROW, ZONE, OF_A_CLONE);
+                assertThat(untilFailover.words()).contains(ROW);
+                assertThat(ofRewind.words()).contains(ROW, OF_A_REWIND);
+                assertThat(ofClone.words()).contains(ROW, PASSWORD, VERIFIER, OF_A_CLONE);
+                assertThat(ofJoin.words()).contains(ROW, PASSWORD, VERIFIER, OF_A_JOIN);
             }
         }
     }
 
-    public static Recipe recipe(int block) throws IOException {
-        return Recipe.in(PAGE, "Encrypt everything").get(block);
+    private static void join(Node added, Node primary, boolean byDefault) throws IOException {
+        append(added, List.of("pg_replica.passfile = '" + primary.files().passfile() + "'", byDefault ? "" : WAY_ON));
+        added.start().awaitAccepting(LIMIT);
+        var entry = added.spec().listed().replace("n1=", "n4=");
+        install(added, "join('%s, %s', secret_file => '%s', node_name => 'n4', discard => true)"
+                .formatted(primary.sql("show pg_replica.nodes").single(), entry, primary.files().secret()));
+        added.restart();
+        Await.condition("the fourth node streams", Cluster.WHOLE_LIMIT, () -> primary
+                .sql("select state from pg_replica.members() where node = 'n4'").column(0).contains("streaming"),
+                added::describe);
     }
 
-    private static List<String> sslSettings(Node node) throws IOException {
-        return recipe(1).with(HOME, node.files().home().toString()).steps().stream().map(Recipe.Step::command).toList();
+    /** The manual's commands that show the encryption. */
+    public static Recipe check() throws IOException {
+        return Recipe.in(PAGE, "Encryption").getFirst();
     }
 
-    public static List<String> nodesSettings() throws IOException {
-        return recipe(2).steps().stream().map(Recipe.Step::command).toList();
+    /** Makes one file with a certificate and its key. */
+    private static String certificate(Node node, String name, String algorithm) {
+        var file = node.files().home().resolve(name).toString();
+        Exec.run(
+                Account.forServers().command(List.of("openssl", "req", "-x509", "-newkey", algorithm, "-nodes", "-subj",
+                        "/CN=" + name, "-keyout", file, "-out", file)));
+        return file;
+    }
+
+    private static void awaitServed(Node node, String certificate) {
+        var options = "sslmode=verify-ca sslrootcert=" + certificate;
+        Await.condition(node + " shows " + certificate, LIMIT, () -> logIn(node, node, options).equals("in"),
+                () -> logIn(node, node, options));
+        assertThat(node.sql("show ssl_cert_file").single()).isEqualTo(certificate);
     }
 
     public static void append(Node node, List<String> settings) throws IOException {
         Files.write(node.files().config(), settings, StandardOpenOption.APPEND);
     }
 
-    public static void turnSslOn(Cluster cluster, Node node) throws IOException {
-        recipe(0).with(HOME, node.files().home().toString()).followOn(cluster, node);
-        append(node, sslSettings(node));
-        SecretTest.reload(node);
-        Await.condition(node + " has ssl on", LIMIT, () -> node.sql("show ssl").single().equals("on"), node::describe);
-    }
-
-    /** The recipe's last step prints the options, and two rows for each of the two other nodes. */
+    /** The check prints a row for each of the two other nodes. */
     private static void awaitEncrypted(Cluster cluster, Node node) throws IOException {
-        var check = recipe(4);
+        var check = check();
         Await.condition("all connections of " + node + " are encrypted", LIMIT,
                 () -> check.outputOn(cluster, node).lines().filter(line -> line.matches(".*\\| TLSv1.3 +\\| t"))
-                        .count() == 4,
+                        .count() == 2,
                 () -> check.outputOn(cluster, node) + node.describe());
-        assertThat(check.outputOn(cluster, node)).contains(OPTIONS);
     }
 
     private static Path directoryOf(Node node) {
@@ -284,8 +246,8 @@ public class EncryptionTest {
         var table = Recipe.section(PAGE, "What runs as whom");
         var printed = Map.of("DATA.pg_replica/", directoryOf(node), "DATA.pg_replica/secret",
                 directoryOf(node).resolve("secret"), "DATA.pg_replica/passfile", directoryOf(node).resolve("passfile"),
-                "DATA.pg_replica/state/", directoryOf(node).resolve("state"), "node.key",
-                node.files().home().resolve("node.key"));
+                "DATA.pg_replica/state/", directoryOf(node).resolve("state"), "DATA.pg_replica/state/tls.pem",
+                directoryOf(node).resolve("state/tls.pem"));
         for (var file : printed.entrySet()) {
             var mode = table.replaceAll("(?s).*?`" + file.getKey() + "` \\((0\\d00)\\).*", "$1");
             assertThat(PosixFilePermissions.toString(Files.getPosixFilePermissions(file.getValue())))
@@ -295,15 +257,14 @@ public class EncryptionTest {
 
     /** The stranger has a certificate and the nodes' role. It asks for a password, and then it admits anybody. */
     private static void isRefused(Node node, Node stranger) throws IOException {
-        var options = node.sql("show pg_replica.conninfo_options").single();
-        assertThat(logIn(node, node, options)).as("a server with the secret").isEqualTo("in");
-        assertThat(logIn(node, stranger, options)).contains("password authentication failed");
+        assertThat(logIn(node, node, OPTIONS)).as("a server with the secret").isEqualTo("in");
+        assertThat(logIn(node, stranger, OPTIONS)).contains("password authentication failed");
 
         Files.writeString(stranger.files().hba(), "local all all trust\nhostssl all all all trust\n");
         SecretTest.reload(stranger);
         Await.condition("TLS alone does not tell the stranger from a node", LIMIT,
                 () -> logIn(node, stranger, "sslmode=require").equals("in"), stranger::describe);
-        assertThat(logIn(node, stranger, options)).contains("channel binding required");
+        assertThat(logIn(node, stranger, OPTIONS)).contains("channel binding required");
     }
 
     private static String logIn(Node from, Node to, String options) {

@@ -214,7 +214,7 @@ class ConfigurationTest {
             var primary = cluster.awaitPrimary();
             var node = cluster.others(primary).getFirst();
             long mark = node.logMark();
-            node.reconfigure(Map.of("ssl", "on", "ssl_key_file", "/nowhere/key"));
+            node.reconfigure(Map.of("ssl_cert_file", "/nowhere/certificate", "ssl_key_file", "/nowhere/key"));
             node.sql("select pg_reload_conf()");
             Await.condition("the reload", LIMIT, () -> node.sql("show ssl_key_file").single().equals("/nowhere/key"),
                     node::describe);

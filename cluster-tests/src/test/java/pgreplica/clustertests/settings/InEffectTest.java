@@ -92,7 +92,8 @@ class InEffectTest {
     @Guards(P12)
     @Tag("essential")
     void rulesThatStayOrCannotMatchGiveAWarning() throws IOException, SqlFailure {
-        try (var cluster = Cluster.of(1).set("ssl", "off").set("pg_replica.conninfo_options", "").start()) {
+        try (var cluster = Cluster.of(1).set("ssl", "off").set("pg_replica.conninfo_options", "sslmode=disable")
+                .start()) {
             var node = cluster.awaitPrimary();
             // Without the marks, the rule may be the administrator's own by now.
             set(node, HBA, GUEST);

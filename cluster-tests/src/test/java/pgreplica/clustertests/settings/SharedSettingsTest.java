@@ -89,9 +89,7 @@ public class SharedSettingsTest {
     @Tag("turn")
     @Tag("essential")
     void aValueThatStopsAServerIsRefusedAndChangesNoFile() throws IOException, SqlFailure {
-        // Without a certificate, so that ssl = on is such a value.
-        try (var cluster = Cluster.of(3).set("wal_level", "logical").set("ssl", "off")
-                .set("ssl_cert_file", "server.crt").set("pg_replica.conninfo_options", "").start()) {
+        try (var cluster = Cluster.of(3).set("wal_level", "logical").start()) {
             cluster.awaitWhole().prepareLedger();
             var primary = cluster.awaitPrimary();
             var standby = cluster.others(primary).getFirst();
@@ -108,7 +106,7 @@ public class SharedSettingsTest {
                     pg_replica.node_name|x|cannot be shared
                     shared_buffers|8000GB|not enough memory
                     superuser_reserved_connections|500|max_connections
-                    ssl|on|server.crt
+                    ssl_ca_file|missing.crt|missing.crt
                     shared_preload_libraries|auto_explain|lacks pg_replica
                     shared_preload_libraries|pg_replica, missing|missing
                     session_preload_libraries|missing|missing

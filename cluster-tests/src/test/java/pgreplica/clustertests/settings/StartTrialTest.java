@@ -13,6 +13,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.security.EncryptionTest;
 import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.upgrade.EncryptFirstTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Blueprint;
 import pgreplica.harness.Cluster;
@@ -24,6 +25,7 @@ import pgreplica.harness.Node;
 class StartTrialTest {
     private static final String RESTART = "select pg_replica.restart(all_servers => true)";
     private static final String DRY_RUN = "select pg_replica.restart(all_servers => true, dry_run => true)";
+    private static final String VERIFIES = "sslmode=verify-ca sslrootcert=/nowhere";
     private static final String LOGIN_ROW = "connection after a restart";
 
     @Test
@@ -38,16 +40,16 @@ class StartTrialTest {
             setOptions(standby, "sslmode=prefer, channel_binding=prefer");
             awaitProblem(standby, LOGIN_ROW, "invalid sslmode value");
             awaitRefusal(primary, DRY_RUN, standby + " would not come back", "invalid sslmode value");
-            // This one is well formed, and no server has TLS.
-            setOptions(standby, "sslmode=require");
-            awaitProblem(standby, LOGIN_ROW, "does not support SSL");
-            awaitRefusal(primary, RESTART, standby + " would not come back", "does not support SSL");
+            // This one is well formed, and the certificate of the authority is missing.
+            setOptions(standby, VERIFIES);
+            awaitProblem(standby, LOGIN_ROW, "root certificate");
+            awaitRefusal(primary, RESTART, standby + " would not come back", "root certificate");
             setOptions(standby, "sslmode=prefer");
 
             setOptions(primary, "sslmode=required");
             awaitRefusal(primary, RESTART, primary.name(), "invalid sslmode value");
-            setOptions(primary, "sslmode=require");
-            awaitRefusal(primary, "select pg_replica.failover()", "cannot take over", "does not support SSL");
+            setOptions(primary, VERIFIES);
+            awaitRefusal(primary, "select pg_replica.failover()", "cannot take over", "root certificate");
             // A failover after a crash would work.
             Await.condition("both standbys can take over", LIMIT, () -> primary
                     .sql("select count(*) from pg_replica.members() where can_take_over").single().equals("2"),
@@ -71,7 +73,7 @@ class StartTrialTest {
             var primary = cluster.awaitWhole().awaitPrimary();
             var standby = cluster.others(primary).getLast();
             primary.sql("create extension if not exists pg_replica");
-            for (var node : List.of(primary, standby)) EncryptionTest.turnSslOn(cluster, node);
+            for (var node : List.of(primary, standby)) EncryptFirstTest.turnSslOn(cluster, node);
             // The trial that follows a reload is made now, and so cannot find what comes next.
             primary.sql(DRY_RUN);
             var starts = starts(cluster);

@@ -1,12 +1,8 @@
 package pgreplica.clustertests.sites;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static pgreplica.clustertests.security.EncryptionTest.OPTIONS;
 import static pgreplica.clustertests.security.EncryptionTest.STREAM;
-import static pgreplica.clustertests.security.EncryptionTest.append;
-import static pgreplica.clustertests.security.EncryptionTest.nodesSettings;
-import static pgreplica.clustertests.security.EncryptionTest.recipe;
-import static pgreplica.clustertests.security.EncryptionTest.turnSslOn;
+import static pgreplica.clustertests.security.EncryptionTest.check;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P12;
 import static pgreplica.harness.Await.LIMIT;
@@ -18,12 +14,11 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 import pgreplica.clustertests.support.Guards;
-import pgreplica.clustertests.support.Habits;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Layout;
 
-/** What the recipe for encryption in docs/security.md says about a second site. */
+/** With no setting, the traffic between two sites is encrypted. */
 @Tag("cluster")
 @Tag("turn")
 class EncryptedSitesTest {
@@ -33,7 +28,6 @@ class EncryptedSitesTest {
         try (var first = Cluster.of(3).layout(Layout.WITNESS).start(); var second = Sites.found(1)) {
             var primary = first.awaitPrimary();
             var servers = List.of(primary, first.others(primary).getFirst());
-            var witness = first.voters().getLast();
             var follower = second.nodes().getFirst();
             follower.sql("alter system set pg_replica.other_cluster = '" + Sites.where(first.voters()) + "'");
             follower.sql("select pg_reload_conf()");
@@ -41,24 +35,8 @@ class EncryptedSitesTest {
             Sites.follow("Start the standby cluster", 0, second);
             Sites.awaitFollowing(second, first);
 
-            for (var node : servers) turnSslOn(first, node);
-            turnSslOn(second, follower);
-            append(follower, nodesSettings());
-            follower.sql("select pg_reload_conf()");
-            var check = recipe(4);
-            assertThat(recipe(3).outputOn(second, follower)).contains("restart was refused");
-            assertThat(check.outputOn(second, follower)).doesNotContain(OPTIONS);
-
-            follower.stop();
-            follower.launchedBy(Habits.atHome(follower)).start();
-            Sites.awaitFollowing(second, first);
-            assertThat(check.outputOn(first, primary)).containsPattern(STREAM.replace("\\w+", "follower_\\w+") + "t");
-            assertThat(check.outputOn(second, follower)).contains(OPTIONS)
-                    .containsPattern(
-                            "other cluster +\\| " + witness.spec().host() + ":" + witness.spec().port() + " +\\| f");
-
-            turnSslOn(first, witness);
-            assertThat(check.outputOn(second, follower)).doesNotContain("| f");
+            assertThat(check().outputOn(first, primary)).containsPattern(STREAM.replace("\\w+", "follower_\\w+") + "t");
+            assertThat(check().outputOn(second, follower)).doesNotContain("| f");
             servers.reversed().forEach(node -> node.kill());
             Await.condition("the witness says what it is", LIMIT,
                     () -> follower.sql("select coalesce(reason, '') from pg_replica.status()").single()

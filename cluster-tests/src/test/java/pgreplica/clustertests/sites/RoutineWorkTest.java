@@ -7,7 +7,6 @@ import static pgreplica.harness.Await.LIMIT;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -91,8 +90,7 @@ class RoutineWorkTest {
         tellWhatIsAttachedAbout(moved);
         switchOverAndSeeAllFollow(moved);
 
-        encryptEverything();
-        switchOverAndSeeAllFollow();
+        admitNodesOnlyWithTls();
         applyASettingThatNeedsARestart();
         switchOverAndSeeAllFollow();
         changeThePassword("chosen");
@@ -224,38 +222,9 @@ class RoutineWorkTest {
         second.forEach(node -> naming.followOn(remote, node));
     }
 
-    private void encryptEverything() throws IOException {
-        var steps = Recipe.in("security.md", "Encrypt everything");
-        for (var node : bothSites()) {
-            var home = node.files().home().toString();
-            steps.get(0).with(HOME, home).followOn(servers, node);
-            addSettings(node, steps.get(1).with(HOME, home));
-            Await.condition(node + " has ssl on", LIMIT, () -> answer(node, "show ssl").equals("on"), node::describe);
-        }
-        for (var node : bothSites()) addSettings(node, steps.get(2));
-        restartFirstSite(steps.get(3));
-        // restart() needs a primary, which a standby cluster does not have.
-        for (var node : second) {
-            node.restart();
-            ExternalStandby.awaitStream(node.awaitAccepting(LIMIT));
-        }
-        for (var node : bothSites()) {
-            // Each other node of its site has a row for Raft, and one for PostgreSQL's port.
-            int rows = 2 * ((site.contains(node) ? site : second).size() - 1);
-            assertThat(node.sql("show pg_replica.conninfo_options").single()).contains("channel_binding=require");
-            Await.condition("all connections of " + node + " are encrypted", LIMIT,
-                    () -> steps.get(4).outputOn(servers, node).lines()
-                            .filter(line -> line.matches(".*\\| TLSv1.3 +\\| t")).count() == rows,
-                    () -> steps.get(4).outputOn(servers, node) + node.describe());
-        }
+    private void admitNodesOnlyWithTls() throws IOException {
         for (var node : bothSites())
             editRules(node, "host replication,postgres replicator", "hostssl replication,postgres replicator");
-    }
-
-    private static void addSettings(Node node, Recipe settings) throws IOException {
-        Files.write(node.files().config(), settings.steps().stream().map(Recipe.Step::command).toList(),
-                StandardOpenOption.APPEND);
-        node.sql("select pg_reload_conf()");
     }
 
     private void applyASettingThatNeedsARestart() throws IOException {

@@ -21,6 +21,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Habits;
 import pgreplica.clustertests.support.Recipe;
+import pgreplica.clustertests.upgrade.EncryptFirstTest;
 import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Blueprint;
@@ -109,6 +110,8 @@ class SiteVerdictsTest {
             follow(second, first);
             Sites.name(first, "host=b1,b2,b3", second);
             var asked = second.others(second.node(leaderSeenBy(second.nodes().getFirst()))).getFirst();
+            EncryptFirstTest.encrypt(first);
+            EncryptFirstTest.encrypt(second);
             second.install(ServerCopy.builtFor(asked.version()).orElseThrow());
             for (var node : leaderIsNew ? second.others(asked) : List.of(asked)) {
                 node.restart();

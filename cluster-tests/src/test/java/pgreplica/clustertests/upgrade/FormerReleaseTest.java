@@ -41,6 +41,7 @@ public class FormerReleaseTest {
             cluster.startAll();
             var first = cluster.awaitWhole().awaitPrimary();
             first.sql("create extension if not exists pg_replica");
+            EncryptFirstTest.encrypt(cluster);
             cluster.install(ServerCopy.builtFor(first.version()).orElseThrow());
             var upgraded = cluster.others(first).getFirst();
             upgraded.restart();
@@ -74,6 +75,7 @@ public class FormerReleaseTest {
             var primary = cluster.awaitPrimary();
             var release = release(primary, primary);
             var writer = cluster.startWriter().awaitRows(100);
+            EncryptFirstTest.encrypt(cluster);
             cluster.install(ServerCopy.builtFor(primary.version()).orElseThrow());
 
             var restart = Recipe.in("upgrades.md", "Restart by hand");
@@ -122,6 +124,7 @@ public class FormerReleaseTest {
             var first = cluster.awaitPrimary();
             assertThat(first.sql(MODE).single()).isEqualTo("off");
             var writer = cluster.startWriter().awaitRows(100);
+            EncryptFirstTest.encrypt(cluster);
             cluster.install(ServerCopy.builtFor(first.version()).orElseThrow());
             first.sql("postgres", "select pg_replica.restart(all_servers => true)",
                     Cluster.PRIMARY_LIMIT.multipliedBy(2));

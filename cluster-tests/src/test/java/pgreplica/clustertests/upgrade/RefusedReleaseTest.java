@@ -5,6 +5,7 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.harness.Await.LIMIT;
 
+import java.io.IOException;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.Checks;
@@ -20,7 +21,7 @@ import pgreplica.harness.run.ServerCopy;
 class RefusedReleaseTest {
     @Test
     @Guards({P3, P11})
-    void theOlderMajorityServesUntilItsNodesAreStoppedAndUpgraded() {
+    void theOlderMajorityServesUntilItsNodesAreStoppedAndUpgraded() throws IOException {
         var tooOld = FormerReleaseTest.buildNamedBy("PGREPLICA_1_7_0");
         try (var cluster = Cluster.of(3).syncMode("quorum").untraced().create()) {
             cluster.install(tooOld);
@@ -30,6 +31,7 @@ class RefusedReleaseTest {
             var upgraded = cluster.others(primary).getFirst();
             var standby = cluster.others(primary).getLast();
             var writer = cluster.startWriter().awaitRows(20);
+            EncryptFirstTest.encrypt(cluster);
 
             cluster.install(ServerCopy.builtFor(primary.version()).orElseThrow());
             long mark = upgraded.logMark();
