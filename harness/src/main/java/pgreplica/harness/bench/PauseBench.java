@@ -23,7 +23,6 @@ import pgreplica.harness.PlainReplication;
 /** The pause of the same writers in a switchover, in a crash, and when servers without the extension change roles. */
 public final class PauseBench {
     private static final Duration LIMIT = Duration.ofSeconds(60);
-    private static final Duration IDLE = Duration.ofSeconds(10);
 
     /** How the primary changes. The cases take turns. */
     public enum Case { switchover, crash, plain }
@@ -57,32 +56,6 @@ public final class PauseBench {
                 if (other != null) bench.switchover("switchover with " + beside.get(), other);
                 if (cases.contains(Case.crash)) bench.crash("crash", ours);
                 if (plain != null) bench.stopAndPromote(plain);
-            }
-            bench.pauses.forEach((what, all) -> report.add(new Statistics(what, "ms", all)));
-        }
-        return report;
-    }
-
-    /** Clusters with pg_replica.raft_tls and without it: their memory while idle, then their pauses in turns. */
-    public static Report ofRaftTls(int runs, String syncMode, String version) {
-        var report = new Report("raft-tls", version);
-        report.condition("sync_mode", syncMode);
-        report.condition("client", LibpqWriters.DESCRIPTION);
-        try (var writers = new LibpqWriters();
-                var on = servers(version, false).syncMode(syncMode).untraced().set("pg_replica.raft_tls", "on").start();
-                var off = servers(version, false).syncMode(syncMode).untraced().start()) {
-            var sides = List.of(Map.entry("on", on), Map.entry("off", off));
-            for (var side : sides) {
-                var costs = FootprintBench.ofEachNode(side.getValue(), IDLE);
-                report.add(new Statistics("private memory of an idle node, " + side.getKey(), "MiB",
-                        costs.stream().map(FootprintBench.Cost::privateMemory).toList()));
-            }
-            var bench = new PauseBench(writers);
-            for (bench.run = 1; bench.run <= runs; bench.run++) {
-                // The first switchover shares the machine with what the last crash has left to do.
-                var order = bench.run % 2 == 0 ? sides.reversed() : sides;
-                for (var side : order) bench.switchover("switchover, " + side.getKey(), side.getValue());
-                for (var side : order) bench.crash("crash, " + side.getKey(), side.getValue());
             }
             bench.pauses.forEach((what, all) -> report.add(new Statistics(what, "ms", all)));
         }

@@ -33,7 +33,7 @@ import picocli.CommandLine.Spec;
         subcommands = {BenchCommand.Failover.class, BenchCommand.Rejoin.class, BenchCommand.Footprint.class,
                 BenchCommand.Overhead.class, BenchCommand.Handover.class, BenchCommand.Pause.class,
                 BenchCommand.Commit.class, BenchCommand.Token.class, BenchCommand.Stalls.class,
-                BenchCommand.Large.class, BenchCommand.Busy.class, BenchCommand.RaftTls.class})
+                BenchCommand.Large.class, BenchCommand.Busy.class})
 public final class BenchCommand {
 
     /** Options that every measurement has. */
@@ -159,22 +159,6 @@ public final class BenchCommand {
         @Override
         Report measure() {
             return PauseBench.run(cases, runs, syncMode, archive, version, Optional.ofNullable(beside));
-        }
-    }
-
-    @Command(name = "raft-tls", mixinStandardHelpOptions = true,
-            description = "Idle memory, switchovers and crashes with pg_replica.raft_tls, beside a cluster without it.")
-    static final class RaftTls extends Measurement {
-        @Option(names = "--runs", paramLabel = "N", defaultValue = "10")
-        private int runs;
-
-        @Option(names = "--sync", paramLabel = "MODE", defaultValue = "auto",
-                description = "auto, quorum, quorum_available or off")
-        private String syncMode;
-
-        @Override
-        Report measure() {
-            return PauseBench.ofRaftTls(runs, syncMode, version);
         }
     }
 
