@@ -19,6 +19,39 @@ tests:
       - {eval_time: 40m, alertname: PgReplicaNodeAway}
       - {eval_time: 9m, alertname: PgReplicaProblem}
 
+  - name: two failovers, of which one node knows only the first, and a cluster that has had none
+    interval: 1m
+    input_series:
+      - series: 'pg_replica_last_failover_time_seconds{job="a", instance="db1", timeline="3", cause="crash"}'
+        values: '_x2 100x40'
+      - series: 'pg_replica_last_failover_time_seconds{job="a", instance="db2", timeline="4", cause="silent host"}'
+        values: '_x10 590x30'
+      - {series: 'pg_replica_last_failover_time_seconds{job="calm", instance="db1"}', values: '0x40'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 1m}
+      - expr: count by (timeline) (ALERTS{alertname="PgReplicaFailedOver", alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{timeline="3"}', value: 1}
+          - {labels: '{timeline="4"}', value: 1}
+      - {expr: ALERTS, eval_time: 30m}
+
+  - name: backups that another host has taken over, backups that have ended, and exporters that do not answer
+    interval: 5m
+    input_series:
+      - {series: 'node_textfile_mtime_seconds{job="moved", instance="db1", file="/a/pgbackrest.prom"}', values: '0x400'}
+      - series: 'node_textfile_mtime_seconds{job="moved", instance="db2", file="/a/pgbackrest.prom"}'
+        values: '0x288 86400x112'
+      - {series: 'node_textfile_mtime_seconds{job="ended", instance="db1", file="/a/pgbackrest.prom"}', values: '0x400'}
+      - {series: 'up{job="pgbackrest", instance="db1"}', values: '0x400'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 29h}
+      - expr: count by (job) (ALERTS{alertname="PgReplicaNoBackup", alertstate="firing"})
+        eval_time: 31h
+        exp_samples:
+          - {labels: '{job="ended"}', value: 1}
+          - {labels: '{job="pgbackrest"}', value: 1}
+
   - name: no server answers any more
     interval: 15s
     input_series:

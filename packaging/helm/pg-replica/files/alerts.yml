@@ -1,4 +1,4 @@
-# Alerts for Prometheus: what needs somebody when the cluster cannot help itself. An ordinary failover raises none.
+# Alerts for Prometheus: what the cluster cannot mend by itself, and each failover that nobody has planned.
 #
 # All targets of one job in one namespace are one cluster. Outside of Kubernetes there is no namespace.
 # "critical" is worth waking somebody for; "warning" can wait for the morning.
@@ -68,6 +68,32 @@ groups:
           description: >-
             WAL may be missing or partial in the archive. Take a base backup from the primary. See
             docs/backup.md#the-archive-after-a-failover
+
+      - alert: PgReplicaFailedOver
+        # The timeline makes each failover an alert of its own.
+        expr: time() - max by (namespace, job, timeline, cause) (pg_replica_last_failover_time_seconds > 0) < 900
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} has had an unplanned failover: {{ $labels.cause }}"
+          description: >-
+            history() on any server says when and why, and whether commits were lost. See
+            docs/troubleshooting.md#the-primary-has-changed
+
+      - alert: PgReplicaNoBackup
+        # The checklist's crontab touches this file after each backup, on the host that has taken it. A job whose name
+        # begins with pgbackrest counts even if no host has the file. 30 hours leave time for a full backup.
+        expr: >-
+          time() - max by (namespace, job) (
+          node_textfile_mtime_seconds{file=~".*pgbackrest.prom"} or up{job=~"pgbackrest.*"} * 0) > 30 * 3600
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: No backup of {{ $labels.job }} has succeeded for 30 hours
+          description: >-
+            Run the command of the crontab on the primary, as postgres, and read its error. See
+            docs/production-checklist.md#5-take-backups
 
       - alert: PgReplicaNodeAway
         expr: max by (namespace, job, member) (pg_replica_member_problem) == 1

@@ -6,6 +6,9 @@ import java.util.function.LongFunction;
 
 /** This server in the text format of Prometheus (0.0.4). */
 final class Metrics {
+    /** The causes in history() that nobody has asked for. */
+    private static final List<String> UNPLANNED = List.of("crash", "silent host", "ill health", "unreachable");
+
     private final StringBuilder out = new StringBuilder();
 
     private Metrics() {}
@@ -19,6 +22,7 @@ final class Metrics {
         metrics.wal(facts.wal());
         metrics.members(facts.table("members"));
         metrics.rule(facts.table("rules"));
+        metrics.lastFailover(facts.table("history"));
         metrics.worker(facts.worker());
         metrics.number("weaker_commits_total", facts.server().weakerCommits(),
                 "Commits that a session's synchronous_commit spared the wait for standbys.");
@@ -63,6 +67,23 @@ final class Metrics {
         }
         number("failover_rule", current,
                 "The rule of pg_replica.rules() that decides now; 0: this node does not lead.");
+    }
+
+    /** After all nodes have restarted no cause is known, and only another primary than before counts. */
+    private void lastFailover(Table history) {
+        var last = Table.NONE;
+        String former = "";
+        for (var row : history.rows()) {
+            String cause = history.value(row, "cause");
+            boolean moved = !history.value(row, "node").equals(former);
+            if (UNPLANNED.contains(cause) || (cause.equals("unknown") && moved))
+                last = new Table(history.columns(), List.of(row));
+            former = history.value(row, "node");
+        }
+        begin("last_failover_time_seconds", "When the last unplanned failover was, since 1970; 0: none is known.");
+        sample("last_failover_time_seconds",
+                label("timeline", last.first("timeline")) + "," + label("cause", last.first("cause")),
+                Numbers.shortSeconds(Numbers.leading(last.first("at"))));
     }
 
     private void wal(Facts.Wal wal) {

@@ -244,6 +244,21 @@ class HealthPortTest {
     }
 
     @Test
+    void onlyAnUnplannedChangeOfThePrimaryIsTheLastFailover() {
+        var name = "\npg_replica_last_failover_time_seconds";
+        for (var cause : List.of("switchover", "restart", "stop", "promote_cluster", "")) {
+            tables.put("history", table("at|node|timeline|cause", "1000|n1|2|founding", "2000|n2|3|" + cause,
+                    "3000|n2|4|unknown"));
+            assertThat(get("/metrics")).contains(name + "{timeline=\"\",cause=\"\"} 0\n");
+        }
+        for (var cause : List.of("crash", "silent host", "ill health", "unreachable", "unknown")) {
+            tables.put("history", table("at|node|timeline|cause", "1000|n1|2|founding", "2000|n2|3|crash",
+                    "3500|n1|4|" + cause, "4000|n2|5|switchover"));
+            assertThat(get("/metrics")).contains(name + "{timeline=\"4\",cause=\"" + cause + "\"} 3.5\n");
+        }
+    }
+
+    @Test
     void aDeadWorkerDoesNotLead() {
         tables.put("status", table("term|leader|raft_role", "7|n1|leader"));
         assertThat(get("/metrics")).contains("\npg_replica_term 7\n", "\npg_replica_leader 1\n");
