@@ -44,6 +44,7 @@
 #include "shared_settings/own_files.h"
 #include "shared_settings/shared_settings.h"
 #include "sql/statement_hints.h"
+#include "sql/unlogged.h"
 #include "start_data.h"
 #include "state/facts.h"
 #include "state/findings.h"
@@ -138,6 +139,9 @@ refuse_beside_clear_nodes(void)
 void
 _PG_init(void)
 {
+	/* The image's init scripts run before their server is a node. */
+	if (!process_shared_preload_libraries_in_progress && strcmp(session_preload_libraries_string, "pg_replica") == 0)
+		pgr_unlogged_init();
 	/* LOAD, or the SQL functions: they find no shared memory and say so */
 	if (!process_shared_preload_libraries_in_progress)
 		return;
@@ -184,6 +188,7 @@ _PG_init(void)
 	pgr_fence_init();
 	pgr_fence_statements_init();
 	pgr_statement_hints_init();
+	pgr_unlogged_init();
 	pgr_admission_init();
 
 	pgr_findings_init();

@@ -14,7 +14,6 @@
 #include "access/genam.h"
 #include "access/table.h"
 #include "access/xlog.h"
-#include "catalog/pg_class.h"
 #include "catalog/pg_database.h"
 #include "commands/dbcommands.h"
 #include "common/relpath.h"
@@ -22,6 +21,7 @@
 #include "pgstat.h"
 #include "replication/slot.h"
 #include "replication/walsender_private.h"
+#include "storage/bufmgr.h"
 #include "storage/fd.h"
 #include "storage/lwlock.h"
 #include "storage/proc.h"
@@ -32,6 +32,7 @@
 
 #include "assistant/assistant.h"
 #include "base/files.h"
+#include "base/refuse.h"
 #include "check/logical_slots.h"
 #include "check/subjects.h"
 #include "fence/sync_readers.h"
@@ -96,57 +97,58 @@ report_waiting_commits(PgrReport *to)
 						  "CALL pg_replica.set('pg_replica.sync_mode', 'quorum_available').");
 }
 
-static int
-unlogged_tables_here(void)
+/*
+ * Whether a reset to this init fork would lose something.  That of a table is empty.  That of a sequence is its one
+ * page as it was made, and an index in use has more pages than its own.
+ */
+static bool
+differs_from_init_fork(const char *init_fork)
 {
-	Relation classes = table_open(RelationRelationId, AccessShareLock);
-	SysScanDesc scan = systable_beginscan(classes, InvalidOid, false, NULL, 0, NULL);
-	HeapTuple tuple;
-	int n = 0;
+	size_t fresh_size = 0;
+	size_t size = BLCKSZ + 1; /* stays if the file is larger */
+	char *fresh = pgr_file_read(init_fork, BLCKSZ, &fresh_size);
+	char *now = pgr_file_read(pnstrdup(init_fork, strlen(init_fork) - strlen("_init")), BLCKSZ, &size);
+	bool differs = fresh != NULL && fresh_size == 0 && size > 0;
 
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
-	{
-		Form_pg_class class = (Form_pg_class) GETSTRUCT(tuple);
-
-		if (class->relpersistence == RELPERSISTENCE_UNLOGGED && class->relkind == RELKIND_RELATION)
-			n++;
-	}
-	systable_endscan(scan);
-	table_close(classes, AccessShareLock);
-	return n;
+	if (fresh_size == BLCKSZ && size == BLCKSZ)
+		differs = memcmp(now + SizeOfPageHeaderData, fresh + SizeOfPageHeaderData, BLCKSZ - SizeOfPageHeaderData) != 0;
+	free(now);
+	free(fresh);
+	return differs;
 }
 
 /* Only unlogged relations have an init fork. */
 static bool
-has_unlogged_in(const char *directory)
+has_unlogged_in(const char *directory, bool with_data)
 {
 	pgr_file_foreach (entry, directory, NULL)
-		if (fnmatch("?*_init", entry.name, 0) == 0)
+		if (fnmatch("?*_init", entry.name, 0) == 0 && (!with_data || differs_from_init_fork(entry.path)))
 			return true;
 	return false;
 }
 
 static bool
-has_unlogged(Oid database)
+has_unlogged(Oid database, bool with_data)
 {
+	/* The state of a sequence may be in memory only. */
+	if (with_data && has_unlogged(database, false))
+		FlushDatabaseBuffers(database);
 	pgr_file_foreach (link, "pg_tblspc", NULL)
-		if (has_unlogged_in(psprintf("%s/%s/%u", link.path, TABLESPACE_VERSION_DIRECTORY, database)))
+		if (has_unlogged_in(psprintf("%s/%s/%u", link.path, TABLESPACE_VERSION_DIRECTORY, database), with_data))
 			return true;
-	return has_unlogged_in(psprintf("base/%u", database));
+	return has_unlogged_in(psprintf("base/%u", database), with_data);
 }
 
-/* The names of the databases that have some, without this session's. */
+/* The names of the databases that have unlogged relations.  A session reads one catalog only, so the files tell. */
 static char *
-unlogged_elsewhere(void)
+databases_with_unlogged(bool with_data)
 {
 	char *names = "";
 
 	pgr_file_foreach (entry, "base", NULL)
 	{
 		Oid database = atooid(entry.name);
-		char *name = database == InvalidOid || database == MyDatabaseId || !has_unlogged(database)
-						 ? NULL
-						 : get_database_name(database);
+		char *name = database != InvalidOid && has_unlogged(database, with_data) ? get_database_name(database) : NULL;
 
 		if (name != NULL)
 			names = psprintf("%s%s%s", names, names[0] == '\0' ? "" : ", ", name);
@@ -154,41 +156,40 @@ unlogged_elsewhere(void)
 	return names;
 }
 
-/* Says where there are unlogged tables; empty: nowhere. */
-static char *
-unlogged_tables(void)
-{
-	int here = unlogged_tables_here();
-	char *elsewhere = unlogged_elsewhere();
+#define MAKE_LOGGED "Make them logged: see \"Unlogged tables\" in differences.md."
 
-	if (elsewhere[0] == '\0')
-		return here == 0 ? "" : psprintf("%d in this database", here);
-	return here == 0 ? psprintf("in other databases: %s", elsewhere)
-					 : psprintf("%d in this database, and some in others: %s", here, elsewhere);
+void
+pgr_check_refuse_unlogged_data(void)
+{
+	char *found = pgr_settings_allow_unlogged() ? "" : databases_with_unlogged(true);
+
+	if (found[0] != '\0')
+		REFUSE(errmsg("the restart as a node would empty unlogged tables, or reset unlogged sequences"),
+			   errdetail("These databases have such data: %s.", found),
+			   errhint(MAKE_LOGGED " If their data may be lost at each restart, turn pg_replica.allow_unlogged on."));
 }
 
 void
 pgr_check_warn_of_unlogged_tables(void)
 {
-	char *found = unlogged_tables();
+	char *found = databases_with_unlogged(false);
 
 	if (found[0] != '\0')
-		ereport(WARNING,
-				(errmsg("a restart of the primary empties the unlogged tables"), errdetail("There are %s.", found),
-				 errhint("ALTER TABLE ... SET LOGGED keeps the rows of a table.")));
+		ereport(WARNING, (errmsg("a restart of the primary empties the unlogged tables"),
+						  errdetail("These databases have some: %s.", found), errhint(MAKE_LOGGED)));
 }
 
 /* Each start is a standby's, and the end of its recovery empties them. */
 static void
 report_unlogged(PgrReport *to)
 {
-	char *found = unlogged_tables();
-	bool any = found[0] != '\0' && !RecoveryInProgress();
+	char *found = databases_with_unlogged(false);
 
 	pgr_check_judge(
-		to, "unlogged tables", found[0] == '\0' ? "none" : found, !any,
+		to, "unlogged tables", found[0] == '\0' ? "none" : psprintf("in the databases: %s", found),
+		found[0] == '\0' || RecoveryInProgress() || pgr_settings_allow_unlogged(),
 		"they are empty after every restart of this server, a planned one included, and after every failover",
-		"ALTER TABLE ... SET LOGGED for each whose rows are to stay, or fill them again after a restart.");
+		MAKE_LOGGED " Or accept that, and turn pg_replica.allow_unlogged on with pg_replica.set().");
 }
 
 static bool

@@ -13,6 +13,7 @@
 
 #include "base/own_session.h"
 #include "check/logical_slots.h"
+#include "check/subjects.h"
 #include "http/http.h"
 #include "install/installation.h"
 #include "node/sync_setting.h"
@@ -144,7 +145,9 @@ pgr_migration_prepare(PgrInstallation *it, bool founds)
 		REFUSE(errmsg("this standby is delayed, and a node replays all WAL at once"),
 			   errhint("Keep it outside the cluster, or remove recovery_min_apply_delay from %s and reload.",
 					   pgr_setting_source("recovery_min_apply_delay")));
-	if (!founds)
+	if (founds)
+		pgr_check_refuse_unlogged_data();
+	else
 		warn_of_own_archiving();
 	if (founds && names != NULL)
 	{

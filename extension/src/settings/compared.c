@@ -40,6 +40,7 @@ const PgrCompared pgr_compared[] = {
 	{"synchronous_commit", PGR_AS_IT_IS, DURABILITY},
 	{"pg_replica.sync_mode", PGR_SYNC, DURABILITY},
 	{"pg_replica.allow_weaker_commit", PGR_AS_IT_IS, DURABILITY},
+	{"pg_replica.allow_unlogged", PGR_AS_IT_IS, "new tables that are declared UNLOGGED are stored otherwise"},
 	{"pg_replica.election_timeout", PGR_AS_IT_IS, "a lost primary is detected sooner or later than now"},
 	{"pg_replica.role_change_command", PGR_WHETHER_SET, "nobody is told of the new primary where it is not set"},
 	{"pg_replica.health_check_command", PGR_WHETHER_SET, "the new primary is not checked where it is not set"},

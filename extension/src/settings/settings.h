@@ -122,6 +122,9 @@ extern void pgr_settings_force(const PgrNeed *needs, int n_needs);
 /* Logical slots can survive a failover: on 17 and 18 with wal_level = logical, and since 19 always. */
 extern bool pgr_settings_allow_failover_slots(void);
 
+/* pg_replica.allow_unlogged, also on a server that has not preloaded the library. */
+extern bool pgr_settings_allow_unlogged(void);
+
 extern const char *pgr_settings_sync_mode_name(void);
 
 /* It exists where the extension pg_failover_slots is loaded, which copies logical slots on 15 and 16. */

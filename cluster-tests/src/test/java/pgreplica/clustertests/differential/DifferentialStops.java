@@ -91,7 +91,8 @@ class DifferentialStops {
         // The harness then finds a server that pg_ctl has started.
         side.cluster().nodes().forEach(node -> node.launchedBy(Launch.inside(server -> server)));
         var first = side.primary();
-        first.sql("create table t (what text); create unlogged table unlogged (what text)");
+        first.sql("create table t (what text); create unlogged table declared (what text)");
+        first.sql("set pg_replica.allow_unlogged = on; create unlogged table unlogged (what text)");
         for (var action : List.of("status", "reload", "logrotate")) {
             side.noteSuccess(action + " of the primary", pgCtl(first, action));
             side.noteSuccess(action + " of a standby", pgCtl(side.standby(), action));
@@ -181,7 +182,7 @@ class DifferentialStops {
     /** An immediate stop may lose what the standbys lack, so they all have it. */
     private static Before write(Side side, Cluster outside, String name) {
         var primary = side.primary();
-        primary.sql("insert into unlogged values ('" + name + "')");
+        primary.sql("insert into unlogged values ('" + name + "'); insert into declared values ('" + name + "')");
         var segment = "";
         for (int i = 0; i < 3; i++) {
             primary.sql("insert into t values ('" + name + "')");
@@ -208,7 +209,7 @@ class DifferentialStops {
         side.note(name + ", then the primary is", primary == before.primary() ? "the same" : "another");
         side.note(name + ", then the timeline is",
                 timeline(primary).equals(before.timeline()) ? "the same" : "another");
-        for (var table : List.of("t", "unlogged")) {
+        for (var table : List.of("t", "declared", "unlogged")) {
             side.note(name + ", then rows in " + table,
                     primary.sql("select count(*) from " + table + " where what = '" + name + "'").single());
         }

@@ -63,7 +63,7 @@ class DifferentialSuites {
 
     private static void configure(ClusterBuilder builder) {
         // The lock table must hold a lock on each table that the suites leave.
-        builder.defaultSegments().set("max_prepared_transactions", "10")
+        builder.defaultSegments().set("max_prepared_transactions", "10").set("pg_replica.allow_unlogged", "on")
                 .set("max_locks_per_transaction", "128").set("shared_buffers", "128MB");
     }
 

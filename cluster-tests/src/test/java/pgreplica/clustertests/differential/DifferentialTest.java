@@ -2,6 +2,7 @@ package pgreplica.clustertests.differential;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P14;
+import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -61,6 +62,7 @@ class DifferentialTest {
             noteStatements(side, standby, "standby");
             noteStatements(side, primary, "primary");
             noteRefusals(side, primary);
+            noteUnlogged(side, primary);
             side.makeSynchronous();
             noteStatements(side, primary, "synchronous primary");
             noteUnconfirmedCommits(side, primary);
@@ -159,6 +161,21 @@ class DifferentialTest {
         for (var name : List.of("backup", "n2_i1_t3")) {
             side.noteSuccess("replication connection named " + name, Side.client(primary, "psql", "-Xc",
                     "IDENTIFY_SYSTEM", "replication=true application_name=" + name));
+        }
+    }
+
+    private static void noteUnlogged(Side side, Node primary) throws IOException, SqlFailure {
+        try (var session = Side.session(primary)) {
+            for (var allowed : List.of("off", "on")) {
+                var with = " with allow_unlogged " + allowed;
+                session.query("begin; set local pg_replica.allow_unlogged = " + allowed, LIMIT);
+                side.note("an unlogged table" + with, Side.outcome(session,
+                        "create unlogged table u (); select relpersistence from pg_class where relname = 'u'"));
+                session.query("create publication everything for all tables", LIMIT);
+                side.note("an unlogged table under a publication" + with,
+                        Side.outcome(session, "create unlogged table v ()"));
+                session.query("rollback", LIMIT);
+            }
         }
     }
 

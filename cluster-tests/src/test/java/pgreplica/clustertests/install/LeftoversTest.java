@@ -155,7 +155,7 @@ class LeftoversTest {
         try (var cluster = Cluster.of(3).syncMode("off").start()) {
             var primary = cluster.awaitPrimary();
             assertThat(problem(primary, "unlogged tables")).isEmpty();
-            primary.sql("create unlogged table forgetful (i int)");
+            primary.sql("set pg_replica.allow_unlogged = on; create unlogged table forgetful (i int)");
             assertThat(problem(primary, "unlogged tables")).contains("empty after every restart");
             primary.sql("drop table forgetful");
 

@@ -180,7 +180,7 @@ class LongCheckpointTest {
     @Guards(P11)
     void onlyAStopMakesItsCheckpointImmediateOnAFastDisk(boolean stops) {
         try (var cluster = Cluster.of(3).set("shared_buffers", "512MB").set("max_wal_size", "4GB")
-                .start()) {
+                .set("pg_replica.allow_unlogged", "on").start()) {
             var former = cluster.awaitPrimary();
             former.sql("postgres", "create unlogged table staging with (fillfactor = 10) as select repeat('x', 900) "
                     + "limit 0; insert into staging select repeat('x', 900) from generate_series(1, 40000)", LIMIT);
@@ -196,7 +196,7 @@ class LongCheckpointTest {
     @Test
     @Guards(P11)
     void unloggedTablesAreWrittenBeforeThePause() {
-        try (var cluster = Cluster.of(3).start()) {
+        try (var cluster = Cluster.of(3).set("pg_replica.allow_unlogged", "on").start()) {
             var former = cluster.awaitPrimary();
             former.sql("create unlogged table staging (filler text); insert into staging select repeat('x', 1000) "
                     + "from generate_series(1, 7000)");
