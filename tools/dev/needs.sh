@@ -210,11 +210,12 @@ fetch_managers() {
 # Packages for the machines that follow the production checklist, in build/production-hosts.
 fetch_for_production_hosts() {
     local into=$BUILD/production-hosts
-    [ ! -d "$into" ] || return 0
+    ! compgen -G "$into/prometheus-node-exporter_*" >/dev/null || return 0
+    rm -rf "$into"
     say "fetching a firewall, pgBackRest, Prometheus and tcpdump for a test"
     mkdir -p "$into.new/partial" && update_package_lists &&
         apt-get install -qq -y --no-install-recommends --download-only --reinstall -o Dir::Cache::archives="$into.new" \
-            curl nftables pgbackrest prometheus tcpdump >&2 &&
+            cron curl nftables pgbackrest prometheus prometheus-node-exporter tcpdump >&2 &&
         mv "$into.new" "$into"
 }
 

@@ -37,7 +37,7 @@ class BackupToolsTest {
     private static final String CHECKLIST = "production-checklist.md";
     private static final String SETUP = "5. Take backups";
     private static final String PROGRAM = "pgbackrest ";
-    private static final String CRON = "0 2 * * * ";
+    private static final String CRON = "0 2 * * 1-6 ";
 
     @Test
     @Guards({P4, P11})
@@ -110,7 +110,7 @@ class BackupToolsTest {
     /** The checklist's settings for the archive, as lines of a file. ProductionTest makes the printed calls. */
     private static List<String> archiving() throws IOException {
         var calls = Recipe.blocksIn(CHECKLIST, SETUP).get(1).getFirst();
-        var lines = Pattern.compile("set\\('(archive_\\w+)', ('[^']+')\\)").matcher(calls).results()
+        var lines = Pattern.compile("set\\('(archive_(?:mode|command))', ('[^']+')\\)").matcher(calls).results()
                 .map(call -> call.group(1) + " = " + call.group(2)).toList();
         assertThat(lines).hasSize(2);
         return lines;
@@ -147,13 +147,14 @@ class BackupToolsTest {
         return settings;
     }
 
-    /** Cron's line, on every server. */
+    /** Cron's line for weekdays, on every server. */
     static void backUp(Cluster cluster) throws IOException {
         for (var node : cluster.nodes()) cron(node).followOn(cluster, node);
     }
 
     private static Recipe cron(Node node) throws IOException {
-        return Recipe.in(CHECKLIST, SETUP).get(3).with(CRON, "").with(PROGRAM, program(node));
+        return new Recipe(Recipe.in(CHECKLIST, SETUP).get(3).steps().subList(1, 2)).with(CRON, "").with(PROGRAM,
+                program(node));
     }
 
     private static void tryBackup(Cluster cluster, Node node) {

@@ -9,6 +9,7 @@ import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.regex.Pattern;
@@ -36,6 +37,7 @@ class ProductionTest extends OnMachines {
     private static final String PAGE = "production-checklist.md";
     private static final String PLANTED = "planted";
     private static final String IN_CLEAR = "sent_in_clear";
+    private static final String BACKUP_MARK = "/var/lib/prometheus/node-exporter/pgbackrest.prom";
     /** An address for the fourth host that is not in the nodes' network. */
     private static final String OUTSIDE = "192.0.2.4";
 
@@ -60,9 +62,13 @@ class ProductionTest extends OnMachines {
         awaitNoProblem(check);
 
         nothingPlantedWasSeen();
+        awaitAlert("PgReplicaFailedOver");
+        awaitAlert("PgReplicaNoBackup");
+        loseAllHosts();
+        awaitNoProblem(check);
         int printed = Recipe.page(PAGE).split("\n\n    ").length - 1;
         assertThat(blocksFollowed).as("the blocks that this test has followed").isEqualTo(printed);
-        assertThat(commands).isLessThanOrEqualTo(35);
+        assertThat(commands).isLessThanOrEqualTo(37);
     }
 
     private List<String> commands(String heading, int block) throws IOException {
@@ -109,21 +115,27 @@ class ProductionTest extends OnMachines {
         // The unit's own sandbox cannot be made inside of these machines.
         asRoot(client, """
                 set -e
-                dpkg --install --force-confnew /shared/production-hosts/*.deb
+                ls /shared/production-hosts/*.deb | grep -v /cron | xargs dpkg --install --force-confnew
                 sed -i '/hardening/,/^$/d' /lib/systemd/system/prometheus.service
                 systemctl daemon-reload && systemctl restart prometheus
                 """);
         awaitOutput(client, "curl -fsS http://localhost:9090/-/ready");
         for (var node : nodes()) {
-            asRoot(node, "ls /shared/production-hosts/*.deb | grep -v /prometheus | xargs dpkg --install");
+            equip(node);
             asRoot(node, "install -d -o postgres -g postgres /shared/" + node.name() + ".volume");
             mountVolume(node);
-            asRoot(node, "install -d -o postgres /shared/backup && ln -s /shared/backup /backup");
             // The HTTP port is not encrypted, and shows the zones.
             asRoot(node, "systemd-run -p DefaultDependencies=no tcpdump -Z root -U -i eth0 -w /shared/" + node.name()
                     + ".pcap not port 8008");
             awaitOutput(node, "test -e /shared/" + node.name() + ".pcap");
         }
+    }
+
+    private void equip(Machine node) {
+        asRoot(node, "find /shared/production-hosts -name 'cron-daemon-common_*' | xargs -r dpkg --install");
+        asRoot(node, "ls /shared/production-hosts/*.deb | grep -v /prometheus_ | xargs dpkg --install");
+        asRoot(node, "systemctl start prometheus-node-exporter");
+        asRoot(node, "install -d -o postgres /shared/backup && ln -s /shared/backup /backup");
     }
 
     /** A reboot copies the machine's other files, and pg_replica would not trust a copy of its data. */
@@ -199,9 +211,25 @@ class ProductionTest extends OnMachines {
         var primary = nodes().stream().filter(node -> node.name().equals(name)).findFirst().orElseThrow();
         awaitWhole();
         for (var command : commands(heading, 2)) asPostgres(primary, command);
-        var nightly = text(heading, 3).replace("0 2 * * * ", "");
-        for (var node : nodes()) asPostgres(node, nightly);
-        assertThat(asPostgres(primary, "pgbackrest info | grep -c ' backup: '")).isEqualTo("2");
+        var crontab = text(heading, 3);
+        var keep = commands(heading, 4);
+        for (var node : nodes()) {
+            asPostgres(node, "crontab - <<'END'\n" + crontab + "END");
+            for (var command : keep) asRoot(node, command);
+            asRoot(node, "cp /root/" + node.name() + ".tar /shared && touch -d @0 " + BACKUP_MARK);
+        }
+        var nights = crontab.lines().map(line -> line.split(" ", 6)[5]).toList();
+        asRoot(primary, "mv /etc/pgbackrest.conf /etc/aside");
+        for (var night : nights) assertThat(primary.attempt("postgres", "/", night).ok()).isFalse();
+        asRoot(primary, "mv /etc/aside /etc/pgbackrest.conf");
+        assertThat(asRoot(primary, "stat -c %Y " + BACKUP_MARK)).as("after backups that fail").isEqualTo("0");
+        for (var night : List.of(nights.getFirst(), nights.getFirst(), nights.getLast())) {
+            for (var node : nodes()) asPostgres(node, night);
+        }
+        assertThat(asPostgres(primary, "pgbackrest info | grep -o '[a-z]* backup: '").lines().map(String::strip))
+                .as("the first backup has expired").containsExactly("full backup:", "full backup:", "diff backup:");
+        assertThat(nodes()).filteredOn(node -> !asRoot(node, "stat -c %Y " + BACKUP_MARK).equals("0"))
+                .containsExactly(primary);
         asPostgres(primary, "psql -d app -c 'insert into orders default values'");
     }
 
@@ -227,6 +255,72 @@ class ProductionTest extends OnMachines {
                         .contains("\"31\""),
                 () -> prometheus("targets"));
         assertThat(prometheus("rules")).contains("PgReplicaNoPrimary").doesNotContain("\"firing\"");
+        Await.condition("Prometheus sees the last backup", LIMIT.multipliedBy(3),
+                () -> prometheus("query?query=count(node_textfile_mtime_seconds%3E0)").contains("\"1\"]")
+                        && !prometheus("alerts").contains("PgReplicaNoBackup"),
+                () -> prometheus("targets"));
+        for (var node : nodes()) asRoot(node, "touch -d '31 hours ago' " + BACKUP_MARK);
+    }
+
+    private void awaitAlert(String name) {
+        Await.condition("Prometheus has the alert " + name, LIMIT.multipliedBy(3),
+                () -> prometheus("alerts").contains(name), () -> prometheus("alerts"));
+    }
+
+    /** Only the repository and the three archives are left. The last backup was not taken on the host that gets it. */
+    private void loseAllHosts() throws IOException {
+        asPostgres(client, Readme.installation().connect() + " -c 'create table quiet as select 7'");
+        var primary = nodes().stream().filter(node -> sql(node, "show transaction_read_only").equals("off")).findAny()
+                .orElseThrow();
+        var archived = "select last_archived_wal >= '" + sql(primary, "select pg_walfile_name(pg_current_wal_lsn())")
+                + "' from pg_stat_archiver";
+        Await.condition("archive_timeout sends the last commit", Await.scaled(Duration.ofMinutes(2)),
+                () -> sql(primary, archived).equals("t"), this::logs);
+        nodes().forEach(Machine::kill);
+        nodes().clear();
+        for (int number = 1; number <= 3; number++) {
+            Exec.run(List.of("rm", "-rf", home.resolve("db" + number).toString(),
+                    home.resolve("shared/db" + number + ".volume").toString()));
+            startMachine(number, Machine::boot);
+        }
+        machines.add(machines.removeFirst());
+
+        var heading = "Restore a cluster that is lost";
+        var steps = Recipe.blocksIn("backup.md", heading).stream().map(lines -> String.join(" && ", lines)).toList();
+        assertThat(steps).hasSize(5);
+        for (var node : nodes()) {
+            equip(node);
+            makeDebiansCertificate(node);
+            installPackage(node, Readme.installation().install());
+            asRoot(node, "cp /shared/" + node.name() + ".tar /root");
+            asRoot(node, steps.get(0));
+        }
+        var db1 = machines.getFirst();
+        asRoot(db1, steps.get(1));
+        for (var node : nodes().subList(1, 3)) asPostgres(node, steps.get(2));
+        for (var node : nodes().subList(1, 3)) asRoot(node, steps.get(3));
+        awaitOutput(db1, "psql -d app -c 'table quiet'");
+        assertThat(asPostgres(db1, steps.get(4))).isNotEmpty();
+        awaitOutput(db1, "psql -XAtc 'select count(version) from pg_replica.members()' | grep -x 3");
+        var call = awaitOutput(db1, "psql -XAtc 'select pg_replica.adopt()' | grep -o \"adopt('[^']*')\"");
+        sql(db1, "select pg_replica." + call);
+        awaitWhole();
+        for (var node : nodes()) {
+            awaitOutput(node, "psql -XAtc \"select setting = 'on' or pending_restart from pg_settings"
+                    + " where name = 'archive_mode'\" | grep -x t");
+        }
+        Await.condition("restart() has turned archive_mode on", LIMIT, () -> {
+            db1.attempt("postgres", "/", "psql -c 'SELECT pg_replica.restart()'");
+            return nodes().stream().allMatch(node -> awaitOutput(node, "psql -XAtc 'show archive_mode'").equals("on"));
+        }, this::logs);
+        awaitWhole();
+        for (var node : nodes()) {
+            assertThat(awaitOutput(node, "psql -XAt -d app -c 'table quiet'")).isEqualTo("7");
+            assertThat(sql(node, "show pg_replica.zone")).endsWith(node.name());
+        }
+        assertThat(asPostgres(client, Readme.installation().connect())).endsWith("INSERT 0 1");
+        awaitOutput(db1, "crontab -l | tail -n 1 | cut -d' ' -f6- | sh");
+        assertThat(asPostgres(db1, "find " + BACKUP_MARK + " -mmin -1")).isNotEmpty();
     }
 
     private String prometheus(String request) {
@@ -270,6 +364,7 @@ class ProductionTest extends OnMachines {
         // These machines mount nothing and start no service at boot.
         mountVolume(machines.getFirst());
         asRoot(machines.getFirst(), "systemctl is-enabled nftables postgresql && systemctl start nftables postgresql");
+        asRoot(machines.getFirst(), "systemctl start prometheus-node-exporter");
         awaitWhole();
         assertThat(asRoot(machines.getFirst(), "cat /var/log/postgresql/*.log")).contains("was interrupted")
                 .doesNotContain("found a copy");
