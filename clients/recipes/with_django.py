@@ -8,7 +8,12 @@ from django.core import signals
 from django.db import Error, connection
 
 url = os.environ["CLUSTER_URL"]
-DATABASES = {"default": {"ENGINE": "django.db.backends.postgresql", "NAME": "app", "OPTIONS": {"conninfo": url}}}
+import os, psycopg
+options = psycopg.conninfo.conninfo_to_dict(url)
+keys = {"NAME": "dbname", "HOST": "host", "PORT": "port", "USER": "user", "PASSWORD": "password"}
+DATABASES = {"default": {key: options.pop(name, "") for key, name in keys.items()}}
+DATABASES["default"].update(ENGINE="django.db.backends.postgresql", OPTIONS=options)
+os.environ.setdefault("PGTARGETSESSIONATTRS", "read-write")    # for dbshell
 # The harder case: by default Django connects anew for each request.
 DATABASES["default"]["CONN_MAX_AGE"] = None
 settings.configure(DATABASES=DATABASES)

@@ -15,7 +15,7 @@ from django.db import connection
 sys.path.insert(0, str(Path(__file__).parent.parent / "python/tests"))
 from manual import printed
 
-databases = printed("Django without the library", 1, "DATABASES", os.environ["CLUSTER_URL"])
+databases = printed("Django without the library", 1, "DATABASES", os.environ["CLUSTER_URL"], after=[0])
 if "CONTROL" in os.environ:
     databases["default"]["OPTIONS"]["pool"] = True
 settings.configure(DATABASES=databases, USE_TZ=True)

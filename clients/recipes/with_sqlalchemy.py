@@ -2,13 +2,11 @@
 import os
 import time
 
-import psycopg
-from sqlalchemy import create_engine, event
+from sqlalchemy import create_engine
 from sqlalchemy import exc, text
 
 url = os.environ["CLUSTER_URL"]
-engine = create_engine("postgresql+psycopg://", pool_pre_ping=True)
-event.listen(engine, "do_connect", lambda dialect, record, args, params: psycopg.connect(url, **params))
+engine = create_engine(url.replace("postgresql://", "postgresql+psycopg://"), pool_pre_ping=True)
 
 while True:
     try:

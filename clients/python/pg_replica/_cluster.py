@@ -1,7 +1,8 @@
 """Watches the sessions of one list of hosts, and shuts down those of a former primary.
 
 Each promotion takes a new timeline, and a node says 200 only while its lease is open. So when a node of the same
-cluster says 200 on a later timeline, the server of a session acknowledges nothing more. Silence alone closes nothing.
+cluster says 200 on a later timeline, the server of a session acknowledges nothing more.
+Silence is left to the TCP timeouts.
 
 Nothing here takes a lock, so a fork leaves nothing locked.
 """
@@ -9,26 +10,28 @@ Nothing here takes a lock, so a fork leaves nothing locked.
 from __future__ import annotations
 
 import dataclasses
-import logging
-import math
 import os
-import sys
-import threading
 import time
 from collections.abc import Callable, Iterator
 
-from ._http import Answer, Node, Place, ask, resolve
+from ._http import ANSWER_SECONDS, Answer, Node, Place, ask
+from ._log import LOG
+from ._names import Name
 from ._sockets import Socket
+from ._survey import Survey
+from ._threads import pause, start_thread
 
-LOG = logging.getLogger("pg_replica")
 CALM_SECONDS = 1.0
 SEARCH_SECONDS = 0.05
-ADDRESS_SECONDS = 5.0
+FIRST_LOOKUP_SECONDS = 2.0
+SURVEY_SECONDS = 60.0
 
 
 @dataclasses.dataclass
 class Session:
     socket: Socket
+    # In milliseconds, as the driver has set it.
+    user_timeout: int
     # The postmaster's start time as this session has told it, or 0 if it was not asked.
     started: int = 0
     # An answer of the session's own server, and whether it is from after the login.
@@ -42,11 +45,6 @@ class Session:
         if self.own:
             return answer.cluster_id == self.own.cluster_id and answer.place.node == self.own.place.node
         return answer.started == self.started
-
-    def confirm(self, answer: Answer) -> None:
-        if self.own and (self.own.started, self.own.timeline) != (answer.started, answer.timeline):
-            self.socket.probe()  # Only the server's host knows whether the login came before that change, or after it.
-        self.own, self.confirmed = answer, True
 
     def shares_cluster_with(self, answer: Answer) -> bool:
         return self.own is not None and answer.cluster_id == self.own.cluster_id
@@ -63,9 +61,15 @@ class Cluster:
         self.cluster_id = ""
         # While the primary's HTTP port is of no use, only the watcher asks it, and logins do not wait.
         self.unusable = False
+        # The same nodes with the HTTP port that their primary has named.
+        self.moved: Cluster | None = None
+        # The latest primary, also if it no longer answers.
+        self.latest: Place | None = None
+        self.names = {node: Name(node) for node in nodes}
+        self.survey = Survey(self.names.values())
+        self._survey_at = 0.0
         self._primary: Place | None = None
         self._lacking_since: float | None = None
-        self._places: dict[Node, tuple[float, list[Place]]] = {}
         self._sessions: dict[Socket, Session] = {}
         self._watchers: dict[int, object] = {}
 
@@ -74,9 +78,9 @@ class Cluster:
         others: list[Answer] = []
         try:
             for answer in self._answers():
-                self._places[answer.place.node] = time.monotonic(), self.places_of(answer.place.node)
                 if answer.cluster_id and is_wanted(answer):
-                    self._primary, self._lacking_since = answer.place, None
+                    self._primary = self.latest = answer.place
+                    self._lacking_since = None
                     return answer, others
                 others.append(answer)
         except OSError:
@@ -87,15 +91,18 @@ class Cluster:
         if primary := self._primary:
             yield from ask([primary])
             self._primary = None
-        # The name of a node that has just answered is not looked up: for a lost host, that can take seconds.
-        for node in self.nodes:
-            if time.monotonic() - self._places.get(node, (-math.inf,))[0] > ADDRESS_SECONDS:
-                places = resolve(node) or self.places_of(node)
-                self._places[node] = time.monotonic(), places
-        yield from ask(place for node in self.nodes for place in self.places_of(node))
+        names = self.names.values()
+        self.refresh_names()
+        for name in names:
+            name.wait(ANSWER_SECONDS)
+        for name in names:
+            if name.is_new() and not any(each.places for each in names):
+                name.wait(FIRST_LOOKUP_SECONDS)
+        yield from ask(place for name in names for place in name.places)
 
-    def places_of(self, node: Node) -> list[Place]:
-        return self._places.get(node, (0.0, []))[1]
+    def refresh_names(self) -> None:
+        for name in self.names.values():
+            name.refresh()
 
     def seconds_without_primary(self) -> float:
         """Counts from the first call since a primary has last answered."""
@@ -107,30 +114,37 @@ class Cluster:
 
     def watch(self, session: Session) -> None:
         self._sessions[session.socket] = session
+        self.survey.check_names()
         self.start_watcher()
 
     def start_watcher(self) -> None:
         """The process ID tells of a fork. Not all servers that fork run the hooks of os.register_at_fork()."""
         process, claim = os.getpid(), object()
-        if self._sessions and self._watchers.setdefault(process, claim) is claim:
-            try:
-                _start_thread(self._run)
-            except RuntimeError:  # The interpreter is ending, or may have no more threads.
-                del self._watchers[process]
+        is_ours = self._sessions and self._watchers.setdefault(process, claim) is claim
+        if is_ours and not start_thread(self._run, "pg_replica"):
+            del self._watchers[process]
 
     def _run(self) -> None:
-        pause = CALM_SECONDS
+        seconds = CALM_SECONDS
         while self._sessions:
-            threading.Event().wait(pause)  # The tests of applications replace time.sleep().
-            pause = CALM_SECONDS
+            pause(seconds)
+            seconds = CALM_SECONDS
             try:
                 if self._check_sessions():
                     # In a long outage, the questions of all processes must not keep the remaining nodes busy.
-                    pause = min(max(SEARCH_SECONDS, self.seconds_without_primary() / 50), CALM_SECONDS / 2)
+                    seconds = min(max(SEARCH_SECONDS, self.seconds_without_primary() / 50), CALM_SECONDS / 2)
+                elif time.monotonic() > self._survey_at:
+                    self._survey_at = time.monotonic() + SURVEY_SECONDS
+                    start_thread(self._survey, "pg_replica survey")
             except Exception:
                 LOG.exception("cannot look for the primary")
         del self._watchers[os.getpid()]
         self.start_watcher()  # A login may have come since the loop's last look.
+
+    def _survey(self) -> None:
+        self.refresh_names()
+        if not self.unusable:  # Else a login has warned.
+            self.survey.check_ports()
 
     def _check_sessions(self) -> bool:
         """Returns whether a failover may be under way."""
@@ -142,7 +156,7 @@ class Cluster:
         closed = 0
         for session in sessions:
             if primary and session.is_confirmed_by(primary):
-                session.confirm(primary)
+                session.own, session.confirmed = primary, True
                 self.trust(primary)
             if not session.socket.is_open():
                 self._sessions.pop(session.socket, None)
@@ -150,6 +164,9 @@ class Cluster:
                 self._sessions.pop(session.socket, None)
                 session.socket.shut_down()
                 closed += 1
+            elif session.user_timeout:
+                session.socket.spare_slow_reader(session.user_timeout)
+        self.survey.check_names()
         if primary and closed:
             node = primary.place.node
             LOG.warning("closed %d connections, because %s is the primary now", closed, node.host or node.hostaddr)
@@ -158,19 +175,3 @@ class Cluster:
 
 def is_failing_over(answers: list[Answer]) -> bool:
     return bool(answers) and not any(answer.is_primary for answer in answers)
-
-
-def _start_thread(run: Callable[[], None]) -> None:
-    monkey = sys.modules.get("gevent.monkey")
-    if not (monkey and monkey.is_module_patched("threading")):
-        threading.Thread(target=run, name="pg_replica", daemon=True).start()
-        return
-
-    def run_with_own_hub() -> None:
-        try:
-            run()
-        finally:
-            sys.modules["gevent"].get_hub().destroy(destroy_loop=True)
-
-    # Under gevent a Thread is a greenlet, which would not run while psycopg2 waits.
-    monkey.get_original("_thread", "start_new_thread")(run_with_own_hub, ())

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import re
 import selectors
 import socket
 import time
@@ -14,7 +15,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 ANSWER_SECONDS = 0.3
-LONGEST_ANSWER = 4096
+LONGEST_ANSWER = 65536
 
 
 class Node(NamedTuple):
@@ -33,6 +34,13 @@ class Place(NamedTuple):
     family: int
     address: tuple[Any, ...]
 
+    def of_server(self) -> tuple[Any, ...]:
+        return self.address[0], self.node.port, *self.address[2:]
+
+    def hostaddr(self) -> str:
+        host, _, *of_ipv6 = self.address
+        return f"{host}%{of_ipv6[1]}" if of_ipv6 and of_ipv6[1] else str(host)
+
 
 class Answer(NamedTuple):
     """Only a primary of pg_replica 1.8.0 or later fills the last three fields."""
@@ -44,16 +52,19 @@ class Answer(NamedTuple):
     started: int = 0
 
 
-def resolve(node: Node) -> list[Place]:
-    try:
-        found = socket.getaddrinfo(node.hostaddr or node.host, node.http_port, type=socket.SOCK_STREAM)
-    except (OSError, UnicodeError):
-        return []
-    return [Place(node, family, address) for family, _, _, _, address in found]
-
-
 def ask(places: Iterable[Place]) -> Iterator[Answer]:
     """Asks all places at once, and yields the answers as they come."""
+    for place, text in _get(places, b"/primary"):
+        if answer := _read(place, text):
+            yield answer
+
+
+def running_nodes(primary: Place) -> int:
+    """Counts the primary and its streaming standbys. Without an answer, that is 0."""
+    return sum(len(re.findall(rb'"state": "(?:primary|streaming)"', text)) for _, text in _get([primary], b"/cluster"))
+
+
+def _get(places: Iterable[Place], path: bytes) -> Iterator[tuple[Place, bytearray]]:
     with contextlib.ExitStack() as sockets, selectors.DefaultSelector() as selector:
         for place in places:
             with contextlib.suppress(OSError):
@@ -67,15 +78,14 @@ def ask(places: Iterable[Place]) -> Iterator[Answer]:
                 http, place, text = key.data
                 with contextlib.suppress(OSError):
                     if key.events == selectors.EVENT_WRITE:
-                        http.send(b"GET /primary HTTP/1.0\r\n\r\n")
+                        http.send(b"GET %s HTTP/1.0\r\n\r\n" % path)
                         selector.modify(http, selectors.EVENT_READ, key.data)
                         continue
                     if len(text) < LONGEST_ANSWER and (more := http.recv(LONGEST_ANSWER)):
                         text += more
                         continue
                 selector.unregister(http)
-                if answer := _read(place, text):
-                    yield answer
+                yield place, text
 
 
 def _read(place: Place, text: bytearray) -> Answer | None:

@@ -6,31 +6,40 @@ An answer of the HTTP port only changes the order of the hosts. The driver still
 from __future__ import annotations
 
 import asyncio
-import concurrent.futures
 import copy
-import functools
+import enum
+import math
 import os
 import re
 import sys
-import threading
 import time
-from collections.abc import Callable, Mapping
-from typing import Any, NamedTuple, TypeVar
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
 from urllib.parse import unquote
 
-from ._cluster import LOG, SEARCH_SECONDS, Cluster, Session, is_failing_over
+from ._cluster import SEARCH_SECONDS, Cluster, Session, is_failing_over
 from ._http import Answer, Node
-from ._sockets import Socket
+from ._knock import Door, Knock
+from ._log import LOG, NOT_NOTICED, NOT_RESOLVED, warn_once
+from ._sockets import TCP_TIMEOUTS, Socket
+from ._threads import in_own_thread, pause
 
+HTTP_PORT = 8008
 PATIENCE_SECONDS = 3.0
 FOR_WRITERS = ("read-write", "primary")
 WHO_IS_THERE = (
     "SELECT (extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000000)::pg_catalog.int8, "
     "pg_catalog.current_setting('pg_replica.http_listen', true)"
 )
+LACKS_EXTENSION = (
+    "SELECT CASE WHEN pg_catalog.current_setting('pg_replica.report_commit_token', true) = 'on' "
+    "THEN pg_catalog.to_regprocedure('pg_replica.commit_token()') IS NULL END"
+)
+NEEDS_EXTENSION = "this database needs CREATE EXTENSION pg_replica or ALTER EXTENSION pg_replica UPDATE"
 
-_T = TypeVar("_T")
 _clusters: dict[tuple[Node, ...], Cluster] = {}
+# The hosts, ports, databases and roles for which LACKS_EXTENSION was asked.
+_checked: set[tuple[str, ...]] = set()
 
 
 def take(name: str, url: str, options: dict[str, Any]) -> tuple[str, str]:
@@ -46,12 +55,13 @@ def take(name: str, url: str, options: dict[str, Any]) -> tuple[str, str]:
                 kept.append(pair)
         url = parts[1] + "?" * bool(kept) + "&".join(kept)
     given = options.pop(name, None)
-    return url, value if given is None else str(given)
+    return url, value if given is None else str(given.value if isinstance(given, enum.Enum) else given)
 
 
 class Settings(NamedTuple):
     """The library's own parameters, which the drivers would refuse."""
 
+    # Empty unless the application has given it.
     http_port: tuple[int, ...]
     resolve_timeout: int
 
@@ -59,38 +69,40 @@ class Settings(NamedTuple):
     def take(cls, url: str, options: dict[str, Any]) -> tuple[str, Settings]:
         url, ports = take("http_port", url, options)
         url, seconds = take("resolve_timeout", url, options)
-        ports = ports or "8008"
-        if not all(re.fullmatch(r" *[0-9]{1,5} *", port) and 0 < int(port) < 65536 for port in ports.split(",")):
+        listed = ports.split(",") if ports else []
+        if not all(re.fullmatch(r" *[0-9]{1,5} *", port) and 0 < int(port) < 65536 for port in listed):
             raise ValueError(f'http_port must be a port, or one for each host with commas, not "{ports}"')
         if not re.fullmatch(r"[1-9][0-9]{0,8}|", seconds):
             raise ValueError(f'resolve_timeout must be a positive number of seconds, not "{seconds}"')
-        return url, cls(tuple(map(int, ports.split(","))), int(seconds or 30))
+        return url, cls(tuple(map(int, listed)), int(seconds or 30))
 
 
-@functools.cache
-def warn_once(reason: str) -> None:
-    LOG.warning("the loss of the primary's host will not be noticed: %s", reason)
+def value_of(parameters: Mapping[str, Any], name: str) -> str:
+    given = parameters.get(name)
+    variable = "PG" + name.upper() if name == "connect_timeout" else "PG" + name.upper().replace("_", "")
+    return os.environ.get(variable, "") if given is None else str(given)
+
+
+def _cluster_of(nodes: tuple[Node, ...]) -> Cluster:
+    return _clusters.get(nodes) or _clusters.setdefault(nodes, Cluster(nodes))
 
 
 def _cluster_for(parameters: Mapping[str, Any], http_ports: tuple[int, ...]) -> Cluster | None:
     """Returns None where the driver is to connect as it does without this library."""
-
-    def value(name: str) -> str:
-        given = parameters.get(name)
-        return os.environ.get("PG" + name.upper().replace("_", ""), "") if given is None else str(given)
-
-    hosts, addresses, ports = (value(name).split(",") for name in ("host", "hostaddr", "port"))
-    count, wanted = max(len(hosts), len(addresses)), value("target_session_attrs")
+    hosts, addresses, ports = (
+        [each.strip() for each in value_of(parameters, name).split(",")] for name in ("host", "hostaddr", "port")
+    )
+    count, wanted = max(len(hosts), len(addresses)), value_of(parameters, "target_session_attrs")
     if wanted not in ("", "any", *FOR_WRITERS):
         return None
-    if value("service"):
-        warn_once("this library reads no service file, so list the hosts in the connection string")
+    if value_of(parameters, "service"):
+        warn_once(NOT_NOTICED + "this library reads no service file, so list the hosts in the connection string")
     elif count == 1:
         pass  # A proxy or a virtual address follows the primary.
     elif wanted not in FOR_WRITERS:
-        warn_once("the connection string lacks target_session_attrs=read-write")
+        warn_once(NOT_NOTICED + "the connection string lacks target_session_attrs=read-write")
     elif sys.platform != "linux":
-        warn_once("this library needs Linux for that")
+        warn_once(NOT_NOTICED + "this library needs Linux for that")
     elif len(http_ports) not in (1, count):
         raise ValueError(f"http_port has {len(http_ports)} ports for {count} hosts")
     else:
@@ -103,121 +115,201 @@ def _cluster_for(parameters: Mapping[str, Any], http_ports: tuple[int, ...]) -> 
         except ValueError:
             return None  # The driver says what is wrong.
         if all(node.hostaddr or node.host[:1] not in "/@" for node in nodes):
-            return _clusters.setdefault(nodes, Cluster(nodes))
-        warn_once("the list of hosts has a Unix socket")
+            return _cluster_of(nodes)
+        warn_once(NOT_NOTICED + "the list of hosts has a Unix socket, or an empty entry")
     return None
 
 
 class Login:
-    """A driver calls find(), connects with order(), and then calls watch()."""
+    """A driver calls find(), connects with order(), and gives hear() the session's answers to its questions()."""
 
     def __init__(self, parameters: Mapping[str, Any], settings: Settings) -> None:
-        self.cluster = _cluster_for(parameters, settings.http_port)
-        self._shuffles = "load_balance_hosts" in parameters or "PGLOADBALANCEHOSTS" in os.environ
+        self.cluster = _cluster_for(parameters, settings.http_port or (HTTP_PORT,))
+        if self.cluster and not settings.http_port:
+            self.cluster = self.cluster.moved or self.cluster
+        self._parameters, self._settings = parameters, settings
         self._primary: Answer | None = None
-        self._asked = self._heard = False
+        self._others: list[Answer] = []
+        self._asked = False
         self._session: Session | None = None
+        # At the door of a former primary that is silent: since when, and whether the driver need not try it too.
+        self._knock: Knock | None = None
+        self._knocked_at = 0.0
+        self._gone: Node | None = None
 
     def find(self) -> None:
         while self._must_wait():
             time.sleep(SEARCH_SECONDS)
 
     async def find_async(self) -> None:
-        while self.cluster and not self.cluster.unusable and await _in_own_thread(self._must_wait):  # noqa: ASYNC110
+        while self.cluster and not self.cluster.unusable and await in_own_thread(self._must_wait):  # noqa: ASYNC110
             await asyncio.sleep(SEARCH_SECONDS)
 
     def _must_wait(self) -> bool:
-        """Asks the nodes once. Only ports that are known to be this cluster's can make a login wait."""
+        knock, self._knock = self._knock, None
+        if not self._misses_only_the_primary():
+            return False
+        assert self.cluster and self.cluster.latest
+        # All logins share one span of patience. Else those with a shorter timeout would never reach the driver.
+        is_patient = self.cluster.seconds_without_primary() < PATIENCE_SECONDS
+        former = self.cluster.latest
+        if any(answer.place.node == former.node for answer in self._others):
+            return is_patient
+        # The driver would wait for a lost host, and miss the promotion meanwhile. So the login does that waiting.
+        if not knock:
+            knock, self._knocked_at = Knock(former.family, former.of_server()), time.monotonic()
+        door = knock.wait(SEARCH_SECONDS)
+        if door is not Door.SILENT:
+            return is_patient and door is Door.REFUSED
+        if is_patient or time.monotonic() - self._knocked_at < self._connect_timeout():
+            self._knock = knock
+            return True
+        self._gone = former.node
+        return False
+
+    def _misses_only_the_primary(self) -> bool:
+        """Asks the nodes once. A login waits only for a promotion that it would see, on ports of its own cluster."""
         if not self.cluster or self.cluster.unusable:
             return False
         known = self.cluster.cluster_id
-        self._primary, others = self.cluster.search(lambda answer: known in ("", answer.cluster_id))
-        self._asked, self._heard = True, bool(self._primary or others)
-        if not known or self._primary or not is_failing_over(others):
+        self._primary, self._others = self.cluster.search(lambda answer: known in ("", answer.cluster_id))
+        self._asked = True
+        if not known or self._primary or not self.cluster.latest or not is_failing_over(self._others):
             return False
-        # All logins share one span of patience. Else those with a shorter timeout would never reach the driver.
-        return self.cluster.seconds_without_primary() < PATIENCE_SECONDS
+        return {answer.place.node for answer in self._others} | {self.cluster.latest.node} == set(self.cluster.nodes)
+
+    def _connect_timeout(self) -> float:
+        """Without that parameter, psycopg waits for as long as Linux tries to connect."""
+        given = value_of(self._parameters, "connect_timeout").strip()
+        return int(given) if given.isdecimal() and int(given) else 130
 
     async def is_primary_async(self, node: Node) -> bool:
         """Asks anew, and leaves this login as it is."""
         again = copy.copy(self)
         again._primary = None
-        await again.find_async()
+        await in_own_thread(again._misses_only_the_primary)
         return bool(again._primary and again._primary.place.node == node)
 
     def nodes(self) -> list[Node]:
-        first = self._primary and self._primary.place.node
-        return sorted(self.cluster.nodes, key=lambda node: node != first) if self.cluster else []
+        """The primary comes first, and a former one that is silent last."""
+        if not self.cluster:
+            return []
+        ranks = {self.cluster.latest.node: 1} if self._asked and self.cluster.latest else {}
+        ranks |= {answer.place.node: -answer.is_primary for answer in self._others}
+        ranks |= {self._primary.place.node: -2} if self._primary else {}
+        return sorted((node for node in self.cluster.nodes if node != self._gone), key=lambda node: ranks.get(node, 0))
 
     def order(self) -> dict[str, str]:
-        """The parameters for libpq that put the primary first."""
-        if not self._primary:
+        """The parameters for libpq that put the primary first, and the TCP timeouts that the application left out."""
+        if not self.cluster:
             return {}
-        nodes = self.nodes()
-        lists = {name: ",".join(str(getattr(node, name)) for node in nodes) for name in ("host", "hostaddr", "port")}
-        order = {name: text for name, text in lists.items() if text.strip(",")}
-        return {**order, "load_balance_hosts": "disable"} if self._shuffles else order
+        self.cluster.refresh_names()
+        entries = [(node.host, address, node.port) for node in self.nodes() for address in self._addresses(node)]
+        lists = (",".join(map(str, each)) for each in zip(*entries, strict=True))
+        order = {name: text for name, text in zip(("host", "hostaddr", "port"), lists, strict=True) if text.strip(",")}
+        if self._primary and ("load_balance_hosts" in self._parameters or "PGLOADBALANCEHOSTS" in os.environ):
+            order["load_balance_hosts"] = "disable"
+        return order | {name: value for name, value in TCP_TIMEOUTS.items() if name not in self._parameters}
+
+    def _addresses(self, node: Node) -> list[str]:
+        """psycopg looks up all names before it tries the first. An empty address leaves that to it."""
+        assert self.cluster
+        name = self.cluster.names[node]
+        if name.is_address:
+            return [node.hostaddr]
+        if not self._primary:
+            return [place.hostaddr() for place in name.places] if name.places and name.is_unanswered() else [""]
+        places = [self._primary.place] if self._primary.place.node == node else []
+        if places or name.is_fresh():
+            places += name.places
+        return list(dict.fromkeys(place.hostaddr() for place in places))
+
+    def questions(self, descriptor: int) -> list[str]:
+        questions = [] if self.watch(descriptor) else [WHO_IS_THERE]
+        target = tuple(value_of(self._parameters, name) for name in ("host", "port", "dbname", "user"))
+        if target not in _checked and value_of(self._parameters, "target_session_attrs") in ("", "any", *FOR_WRITERS):
+            _checked.add(target)
+            questions.append(LACKS_EXTENSION)
+        return questions
 
     def watch(self, descriptor: int) -> bool:
-        """Returns False if the driver must first give the session's answer to WHO_IS_THERE to prove()."""
+        """Returns False if the session must first answer WHO_IS_THERE."""
         if not self.cluster:
             return True
-        self._session = Session(Socket.of(descriptor))
+        own = Socket.of(descriptor)
+        self._session = Session(own, own.user_timeout())
         if not self._primary or self._primary.cluster_id != self.cluster.cluster_id:
             return False
-        node = self._primary.place.node
-        if self._session.socket.peer() not in [(place.address[0], node.port) for place in self.cluster.places_of(node)]:
+        places, peer = [self._primary.place, *self.cluster.names[self._primary.place.node].places], own.peer()
+        if not peer or peer[1][:2] not in [place.of_server()[:2] for place in places]:
             return False
         self._session.own = self._primary
         self.cluster.watch(self._session)
         return True
 
-    def prove(self, started: int, http_listen: str | None) -> None:
+    def hear(self, question: str, answer: Sequence[Any] | Exception) -> None:
+        if question == LACKS_EXTENSION:
+            if isinstance(answer, Exception) or answer[0]:
+                warn_once(NOT_RESOLVED + (str(answer).strip() if isinstance(answer, Exception) else NEEDS_EXTENSION))
+        elif isinstance(answer, Exception):
+            assert self.cluster and self._session
+            warn_once(f"{NOT_NOTICED}the session cannot tell its server: {str(answer).strip()}")
+            self.cluster.watch(self._session)
+        else:
+            self._prove(*answer)
+
+    async def hear_async(self, question: str, answer: Sequence[Any] | Exception) -> None:
+        await in_own_thread(lambda: self.hear(question, answer))
+
+    def _prove(self, started: int, http_listen: str | None) -> None:
         """Another cluster on the same hosts may own the HTTP port. The start time tells the session's own server."""
         assert self.cluster and self._session
         own, others = self._primary, list[Answer]()
         if own and own.started != started:
             own = None
-        if not own and self._heard:
+        if not own and (self._move(http_listen) or self._primary or self._others):
             own, others = self.cluster.search(lambda answer: answer.started == started)
         self._session.started, self._session.own = started, own
         if own:
             self.cluster.trust(own)
         elif self._asked and not self.cluster.unusable:
             self.cluster.unusable = True
-            reason = _what_is_missing(self.cluster.nodes, http_listen, others)
-            LOG.warning("the loss of the primary's host will not be noticed: %s", reason)
+            LOG.warning("%s%s", NOT_NOTICED, _what_is_missing(self.cluster.nodes, http_listen, others))
         self.cluster.watch(self._session)
 
-    async def prove_async(self, started: int, http_listen: str | None) -> None:
-        if self._heard:
-            await _in_own_thread(lambda: self.prove(started, http_listen))
-        else:
-            self.prove(started, http_listen)
+    def _move(self, http_listen: str | None) -> bool:
+        """Takes the HTTP port that the server names, unless the application has named one, or the present one works."""
+        assert self.cluster
+        named = re.search(r":([0-9]{1,5})\s*$", http_listen or "")
+        if not named or self._settings.http_port or self.cluster.cluster_id:
+            return False
+        nodes = tuple(node._replace(http_port=int(named[1])) for node in self.cluster.nodes)
+        if nodes == self.cluster.nodes:
+            return False
+        usual = _cluster_of(tuple(node._replace(http_port=HTTP_PORT) for node in nodes))
+        self.cluster = usual.moved = _cluster_of(nodes)
+        return True
 
     def keep_watching(self) -> None:
         """A process that has forked since the login has no watcher."""
         if self.cluster:
             self.cluster.start_watcher()
 
-    def is_replaced(self) -> bool:
-        """Whether the last find() has found a later primary than that of this login."""
-        return bool(self._session and self._primary and self._session.is_ended_by(self._primary))
+    def reaches_server(self, seconds: float) -> bool:
+        """A cancel request has a socket of its own, on which the driver would wait for a lost or frozen server."""
+        if not self._session:
+            return True
+        self.keep_watching()
+        deadline, knock = time.monotonic() + (seconds or math.inf), None
+        while (peer := self._session.socket.peer()) and time.monotonic() < deadline:
+            knock = knock or Knock(*peer)
+            if knock.wait(SEARCH_SECONDS) is not Door.SILENT:
+                return True
+            pause(SEARCH_SECONDS)
+        return False
 
-
-async def _in_own_thread(call: Callable[[], _T]) -> _T:
-    """asyncio.to_thread() would wait for a place in the default executor, which the application may have filled."""
-    result: concurrent.futures.Future[_T] = concurrent.futures.Future()
-
-    def run() -> None:
-        if result.set_running_or_notify_cancel():
-            try:
-                result.set_result(call())
-            except BaseException as error:
-                result.set_exception(error)
-
-    threading.Thread(target=run, name="pg_replica login", daemon=True).start()
-    return await asyncio.wrap_future(result)
+    def is_connected(self) -> bool:
+        return not self._session or bool(self._session.socket.peer())
 
 
 def _what_is_missing(nodes: tuple[Node, ...], http_listen: str | None, answers: list[Answer]) -> str:

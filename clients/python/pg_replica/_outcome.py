@@ -11,8 +11,8 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from ._cluster import LOG
-from ._login import FOR_WRITERS
+from ._log import LOG, NOT_RESOLVED, warn_once
+from ._login import FOR_WRITERS, NEEDS_EXTENSION
 from ._sockets import Socket
 
 TOKEN = "pg_replica.commit_token"
@@ -34,6 +34,15 @@ def login_for_question(parameters: Mapping[str, Any]) -> dict[str, Any]:
     if "," in f"{login.get('host')}{login.get('hostaddr')}" and login.get("target_session_attrs") not in FOR_WRITERS:
         login["target_session_attrs"] = "read-write"
     return login
+
+
+def token_of(info: Any) -> str | None:
+    """Takes the ConnectionInfo of either psycopg. A standby reports no token."""
+    token: str | None = info.parameter_status(TOKEN)
+    is_primary = info.parameter_status("in_hot_standby") != "on"
+    if token is None and info.transaction_status == _IN_TRANSACTION and is_primary:
+        warn_once(NOT_RESOLVED + "that needs ALTER ROLE ... SET pg_replica.report_commit_token = on")
+    return token
 
 
 def breaker(descriptor: int) -> Callable[[], None]:
@@ -86,7 +95,7 @@ class Commit:
             sqlstate = getattr(failure, "sqlstate", None) or getattr(failure, "pgcode", None) or ""
             self._reason = str(failure).strip()
             if sqlstate in ("3F000", "42883"):
-                self._reason = "this database needs CREATE EXTENSION pg_replica or ALTER EXTENSION pg_replica UPDATE"
+                self._reason = NEEDS_EXTENSION
             self._is_hopeless = sqlstate.startswith(("22", "42", "3F"))
 
     def raise_interruption(self, failure: BaseException) -> None:

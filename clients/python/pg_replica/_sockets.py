@@ -1,4 +1,4 @@
-"""Ends the wait of a driver from another thread.
+"""Ends the wait of a driver from another thread, and keeps its TCP timeouts.
 
 Closing the driver's connection would free libpq's memory under the thread that waits. So its socket is only shut down,
 and the driver closes it as after any lost connection.
@@ -10,7 +10,20 @@ import contextlib
 import os
 import socket
 import struct
-from typing import NamedTuple
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+# Those of the manual's string for libpq. They end a wait for a lost host wherever the library is blind.
+TCP_TIMEOUTS = {"tcp_user_timeout": "6000", "keepalives_idle": "2", "keepalives_interval": "1"}
+TCP_OPTIONS = {
+    "tcp_user_timeout": "TCP_USER_TIMEOUT",
+    "keepalives_idle": "TCP_KEEPIDLE",
+    "keepalives_interval": "TCP_KEEPINTVL",
+    "keepalives_count": "TCP_KEEPCNT",
+}
+# Of Linux's struct tcp_info: state, probes, backoff, unacked, last_data_sent, last_ack_recv.
+_TCP_INFO = struct.Struct("=B2xBB19xI16xI8xI")
+_ESTABLISHED = 1
 
 
 class Socket(NamedTuple):
@@ -28,10 +41,11 @@ class Socket(NamedTuple):
     def is_open(self) -> bool:
         return self._is_at(self.descriptor)
 
-    def peer(self) -> tuple[str, int] | None:
+    def peer(self) -> tuple[int, tuple[Any, ...]] | None:
+        """The family and the address, for as long as the connection holds."""
         with contextlib.suppress(OSError), self._copy() as copy:
-            host, port, *_ = copy.getpeername()
-            return host, port
+            if _info(copy)[0] == _ESTABLISHED:
+                return copy.family, copy.getpeername()
         return None
 
     def shut_down(self) -> None:
@@ -40,13 +54,27 @@ class Socket(NamedTuple):
             copy.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             copy.shutdown(socket.SHUT_RDWR)
 
-    def probe(self) -> None:
-        """Sends TCP keepalives, which a host resets if it has rebooted since the login."""
+    def set_timeouts(self, parameters: Mapping[str, str]) -> None:
+        """Does with these parameters what libpq does."""
         with contextlib.suppress(OSError), self._copy() as copy:
-            # With Linux's highest count, a break of the network takes longer to end the connection than by default.
-            copy.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 127)
-            copy.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 1)
-            copy.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+            if parameters.get("keepalives") != "0":
+                copy.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+                for name, option in TCP_OPTIONS.items():
+                    if (value := int(parameters.get(name, 0))) > 0 and hasattr(socket, option):
+                        copy.setsockopt(socket.IPPROTO_TCP, getattr(socket, option), value)
+
+    def user_timeout(self) -> int:
+        with contextlib.suppress(OSError), self._copy() as copy:
+            return copy.getsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT)
+        return 0
+
+    def spare_slow_reader(self, user_timeout: int) -> None:
+        """The user timeout also ends a COPY that the server does not read. So it is off while such a host answers."""
+        with contextlib.suppress(OSError), self._copy() as copy:
+            _, probes, backoff, unacked, since_data, since_ack = _info(copy)
+            # One probe may be on its way.
+            is_slow = backoff and probes < 2 and (not unacked or since_ack <= since_data)
+            copy.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 0 if is_slow else user_timeout)
 
     def _is_at(self, descriptor: int) -> bool:
         try:
@@ -63,3 +91,7 @@ class Socket(NamedTuple):
                 return socket.socket(fileno=copy)
             os.close(copy)
         raise OSError("the driver has closed its socket")
+
+
+def _info(own: socket.socket) -> tuple[int, ...]:
+    return _TCP_INFO.unpack(own.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCP_INFO.size))

@@ -13,8 +13,9 @@ from psycopg.conninfo import conninfo_to_dict
 from psycopg.pq import TransactionStatus
 from psycopg.rows import Row, tuple_row
 
-from ._login import WHO_IS_THERE, Login, Settings
-from ._outcome import QUESTION, QUESTION_SECONDS, TOKEN, Commit, Tidying, breaker, login_for_question, time_limit
+from ._login import Login, Settings
+from ._outcome import QUESTION, QUESTION_SECONDS, Commit, Tidying, breaker, login_for_question, time_limit, token_of
+from ._threads import in_own_thread
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -51,7 +52,11 @@ class _Following(Tidying):
         self.lost_commit, info = None, self.info
         if self._has_lost_commit or (self.closed and not self.broken):
             return Commit(None, TransactionStatus.UNKNOWN)
-        return Commit(info.parameter_status(TOKEN), info.transaction_status, bool(info.pipeline_status))
+        return Commit(token_of(info), info.transaction_status, bool(info.pipeline_status))
+
+    def _give_up_cancel(self) -> None:
+        if self._target.login.is_connected():
+            raise psycopg.errors.CancellationTimeout("cancellation timeout expired")
 
     if not TYPE_CHECKING:  # Type checkers keep psycopg's overloads.
 
@@ -73,22 +78,24 @@ class Connection(_Following, psycopg.Connection[Row]):
         connection = super().connect(target.conninfo, **{**kwargs, **target.login.order()})
         connection._target = target
         try:
-            if not target.login.watch(connection.fileno()):
-                connection._prove()
+            for question in target.login.questions(connection.fileno()):
+                target.login.hear(question, connection._answer(question))
         except BaseException:
             connection.close()
             raise
         return connection
 
-    def _prove(self) -> None:
+    def _answer(self, question: str) -> tuple[Any, ...] | Exception:
         autocommit, self.autocommit = self.autocommit, True
+        answer: tuple[Any, ...] | Exception
         try:
-            cursor = psycopg.Cursor(self, row_factory=tuple_row).execute(WHO_IS_THERE, prepare=False)
-            self._target.login.prove(*cursor.fetchall()[0])
-        except psycopg.Error:
+            answer = psycopg.Cursor(self, row_factory=tuple_row).execute(question, prepare=False).fetchall()[0]
+        except psycopg.Error as error:
             if self.closed:
                 raise
+            answer = error
         self.autocommit = autocommit
+        return answer
 
     def commit(self) -> None:
         commit = self._before_commit()
@@ -126,10 +133,11 @@ class Connection(_Following, psycopg.Connection[Row]):
         commit.conclude(error, psycopg.errors.SerializationFailure, CommitUnknown)
 
     def cancel_safe(self, *, timeout: float = 30.0) -> None:
-        """Ctrl-C calls this. The request has a socket of its own, which would wait for a lost host."""
-        self._target.login.find()
-        if not self._target.login.is_replaced():
+        """Ctrl-C calls this."""
+        if self._target.login.reaches_server(timeout):
             super().cancel_safe(timeout=timeout)
+        else:
+            self._give_up_cancel()
 
     def rollback(self) -> None:
         self._tidy("rollback")
@@ -158,23 +166,26 @@ class AsyncConnection(_Following, psycopg.AsyncConnection[Row]):
         connection = await super().connect(target.conninfo, **{**kwargs, **target.login.order()})
         connection._target = target
         try:
-            if not target.login.watch(connection.fileno()):
-                await connection._prove()
+            for question in target.login.questions(connection.fileno()):
+                await target.login.hear_async(question, await connection._answer(question))
         except BaseException:
             await connection.close()
             raise
         return connection
 
-    async def _prove(self) -> None:
+    async def _answer(self, question: str) -> tuple[Any, ...] | Exception:
         autocommit = self.autocommit
         await self.set_autocommit(True)
+        answer: tuple[Any, ...] | Exception
         try:
-            cursor = await psycopg.AsyncCursor(self, row_factory=tuple_row).execute(WHO_IS_THERE, prepare=False)
-            await self._target.login.prove_async(*(await cursor.fetchall())[0])
-        except psycopg.Error:
+            cursor = await psycopg.AsyncCursor(self, row_factory=tuple_row).execute(question, prepare=False)
+            answer = (await cursor.fetchall())[0]
+        except psycopg.Error as error:
             if self.closed:
                 raise
+            answer = error
         await self.set_autocommit(autocommit)
+        return answer
 
     async def commit(self) -> None:
         commit = self._before_commit()
@@ -216,10 +227,11 @@ class AsyncConnection(_Following, psycopg.AsyncConnection[Row]):
         commit.conclude(error, psycopg.errors.SerializationFailure, CommitUnknown)
 
     async def cancel_safe(self, *, timeout: float = 30.0) -> None:
-        """A canceled task calls this. The request has a socket of its own, which would wait for a lost host."""
-        await self._target.login.find_async()
-        if not self._target.login.is_replaced():
+        """A canceled task calls this."""
+        if await in_own_thread(lambda: self._target.login.reaches_server(timeout)):
             await super().cancel_safe(timeout=timeout)
+        else:
+            self._give_up_cancel()
 
     async def _tidy_async(self, method: str, *args: Any) -> None:
         if call := self._tidy(method, *args):

@@ -11,8 +11,8 @@ import psycopg2
 import psycopg2.errors
 from psycopg2 import extensions
 
-from ._login import WHO_IS_THERE, Login, Settings
-from ._outcome import QUESTION, TOKEN, Commit, Tidying, login_for_question, time_limit
+from ._login import Login, Settings
+from ._outcome import QUESTION, Commit, Tidying, login_for_question, time_limit, token_of
 
 __all__ = ["CommitUnknown", "Connection", "arguments", "connect"]
 
@@ -46,30 +46,31 @@ class Connection(Tidying, extensions.connection):
         super().__init__(extensions.make_dsn(dsn, **login.order()), *args, **kwargs)
         self._login = login
         try:
-            if not login.watch(self.fileno()):
-                self._prove(login)
+            for question in login.questions(self.fileno()):
+                self._answer(login, question)
         except BaseException:
             self.close()
             raise
 
-    def _prove(self, login: Login) -> None:
+    def _answer(self, login: Login, question: str) -> None:
         # The constructor of another connection_factory may have begun a transaction.
         would_begin = not self.autocommit and self.status == extensions.STATUS_READY
         if would_begin:
             self.autocommit = True
         try:
             with extensions.cursor(self) as cursor:
-                cursor.execute(WHO_IS_THERE)
-                login.prove(*cursor.fetchall()[0])
-        except psycopg2.Error:
+                cursor.execute(question)
+                login.hear(question, cursor.fetchall()[0])
+        except psycopg2.Error as error:
             if self.closed:
                 raise
+            login.hear(question, error)
         if would_begin:
             self.autocommit = False
 
     def commit(self) -> None:
         self.lost_commit = None
-        token = None if self._has_lost_commit else self.info.parameter_status(TOKEN)
+        token = None if self._has_lost_commit else token_of(self.info)
         commit = Commit(token, self.info.transaction_status)
         try:
             super().commit()

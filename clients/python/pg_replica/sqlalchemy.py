@@ -1,17 +1,21 @@
-"""SQLAlchemy: pass an engine to follow().
+"""SQLAlchemy: begin the URL with postgresql+pgreplica://, or pass an engine to follow().
 
 With creator= instead, psycopg 3 would not get the dialect's adapters for JSON and HSTORE, and no driver connect_args.
 """
 
 from __future__ import annotations
 
+import functools
 import importlib
+import importlib.util
 from typing import TYPE_CHECKING, Any, TypeVar
+from urllib.parse import quote, urlencode
 
 from sqlalchemy import event
+from sqlalchemy.dialects import registry
 
 if TYPE_CHECKING:
-    from sqlalchemy.engine import Engine
+    from sqlalchemy.engine import URL, Engine
     from sqlalchemy.ext.asyncio import AsyncEngine
 
 __all__ = ["follow"]
@@ -34,3 +38,49 @@ def follow(engine: _E, url: str) -> _E:
 
     event.listen(getattr(engine, "sync_engine", engine), "do_connect", connect)
     return engine
+
+
+class _Dialect:
+    """Is mixed into SQLAlchemy's dialect for a driver."""
+
+    def connect(self: Any, *args: Any, **parameters: Any) -> Any:
+        ours = importlib.import_module("pg_replica." + self.driver)
+        if not self.is_async:
+            return ours.connect(*args, **parameters)
+        creator = ours.AsyncConnection.connect if self.driver == "psycopg" else ours.connect
+        return super().connect(*args, **{"async_creator_fn": creator, **parameters})  # type: ignore[misc]
+
+    def create_connect_args(self: Any, url: URL) -> tuple[Any, dict[str, Any]]:
+        """asyncpg takes sslmode and its like only in a URL."""
+        args, parameters = super().create_connect_args(url)  # type: ignore[misc]
+        if self.driver != "asyncpg":
+            return args, parameters
+        stay = ("host", "port", "user", "password", "ssl", "prepared_statement_cache_size")
+        query = {name: parameters.pop(name) for name in url.query if name not in stay}
+        return ["postgresql://?" + urlencode(query, quote_via=quote)], parameters
+
+    @classmethod
+    def get_async_dialect_cls(cls, url: URL) -> type:
+        given: type = super().get_async_dialect_cls(url)  # type: ignore[misc]
+        return given if _Dialect in given.__mro__ else _mixed(given)
+
+
+@functools.cache
+def _mixed(given: type) -> type:
+    return type(given.__name__, (_Dialect, given), {"supports_statement_cache": True, "__module__": __name__})
+
+
+_SCHEMES = {"pgreplica": "psycopg", "pgreplica_psycopg2": "psycopg2", "pgreplica_asyncpg": "asyncpg"}
+for _scheme in _SCHEMES:  # An installed package has these as entry points, and needs no import.
+    registry.register("postgresql." + _scheme, __name__, _scheme)
+
+
+def __getattr__(scheme: str) -> type:
+    """Makes a dialect when SQLAlchemy asks for it. Without psycopg 3, the plain scheme stands for psycopg2."""
+    if scheme not in _SCHEMES:
+        raise AttributeError(scheme)
+    driver = _SCHEMES[scheme]
+    modules = (driver, "sqlalchemy.dialects.postgresql." + driver)
+    if driver == "psycopg" and not all(map(importlib.util.find_spec, modules)):
+        driver = "psycopg2"
+    return _mixed(registry.load("postgresql." + driver))

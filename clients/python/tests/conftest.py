@@ -1,6 +1,7 @@
 import asyncio
 import faulthandler
 import os
+import socket
 import threading
 
 import psycopg
@@ -11,7 +12,7 @@ from fakes import Cluster, wait_until
 import pg_replica.asyncpg
 import pg_replica.psycopg
 import pg_replica.psycopg2
-from pg_replica import _cluster, _login
+from pg_replica import _cluster, _log, _login, _survey
 
 STDERR = pytest.StashKey()
 
@@ -19,22 +20,28 @@ STDERR = pytest.StashKey()
 def pytest_configure(config):
     # During a test pytest captures descriptor 2, and what it has captured is lost at an exit.
     config.stash[STDERR] = os.dup(2)
+    config.addinivalue_line("markers", "with_survey: the library looks at the ports of all nodes")
 
 
 @pytest.fixture(autouse=True)
-def quick_and_clean(monkeypatch, pytestconfig):
+def quick_and_clean(monkeypatch, pytestconfig, request):
     for name in [name for name in os.environ if name.startswith("PG")]:
         monkeypatch.delenv(name)
     monkeypatch.setattr(_cluster, "CALM_SECONDS", 0.02)
     monkeypatch.setattr(_login, "_clusters", {})
-    _login.warn_once.cache_clear()
+    monkeypatch.setattr(_login, "_checked", set())
+    monkeypatch.setattr(_survey, "PAUSE_SECONDS", 0.02)
+    # Many tests close ports, and would get a warning or not by chance.
+    if "with_survey" not in request.keywords:
+        monkeypatch.setattr(_cluster.Cluster, "_survey", lambda _: None)
+    _log.warn_once.cache_clear()
     # What goes wrong here mostly waits for ever.
     faulthandler.dump_traceback_later(60, exit=True, file=pytestconfig.stash[STDERR])
     yield
     # A watcher of this test must not log in the next one.
     for each in _login._clusters.values():
         each._sessions.clear()
-    wait_until(lambda: all(thread.name != "pg_replica" for thread in threading.enumerate()))
+    wait_until(lambda: all(thread.name not in ("pg_replica", "pg_replica survey") for thread in threading.enumerate()))
     faulthandler.cancel_dump_traceback_later()
 
 
@@ -55,6 +62,29 @@ def other():
 @pytest.fixture
 def warnings(caplog):
     return lambda: [record.getMessage() for record in caplog.records if record.name == "pg_replica"]
+
+
+@pytest.fixture
+def names(monkeypatch):
+    """A name server. A name has an address, does not exist, or is "silent" until the test ends."""
+    known, ended, look_up = (
+        {"db1": "127.0.0.1", "db2": "127.0.0.1", "db3": "127.0.0.1"},
+        threading.Event(),
+        socket.getaddrinfo,
+    )
+
+    def getaddrinfo(host, port, family=0, type=0, proto=0, flags=0):
+        if host.strip().startswith("db") and not flags & socket.AI_NUMERICHOST:
+            if known.get(host) == "silent":
+                ended.wait()
+            if known.get(host, "silent") == "silent":
+                raise socket.gaierror(socket.EAI_NONAME, "no such name")
+            host = known[host]
+        return look_up(host, port, family, type, proto, flags)
+
+    monkeypatch.setattr(socket, "getaddrinfo", getaddrinfo)
+    yield known
+    ended.set()
 
 
 class Driver:

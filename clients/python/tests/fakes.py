@@ -49,7 +49,9 @@ class Cluster:
         self.id, self.timeline = f"cluster{next(_numbers)}", 1
         self.nodes = [Node(self, address) for _ in range(3)]
         self.primary = self.nodes[0]
-        self.tokens = True
+        self.tokens, self.has_extension = True, True
+        # How many nodes the primary hears.
+        self.running = 3
         self.committed, self.statements = [], []
         # An SQLSTATE with which was_committed() fails, "silence", or "late": 55000 after a cancel request.
         self.refusal = None
@@ -61,6 +63,15 @@ class Cluster:
         hosts = ",".join(f"[{n.address}]:{n.port}" if ":" in n.address else f"{n.address}:{n.port}" for n in self.nodes)
         wanted = f"&target_session_attrs={attributes}" if attributes else ""
         return f"postgresql://app@{hosts}/app?http_port={(http or self).http_ports()}&sslmode=disable{wanted}"
+
+    def portable_url(self, hosts=None, more="", scheme="postgresql"):
+        """As connection_string() has it for an unusual port."""
+        hosts, ports = hosts or ",".join(n.address for n in self.nodes), ",".join(str(n.port) for n in self.nodes)
+        query = f"target_session_attrs=read-write&connect_timeout=2&host={hosts}&port={ports}&sslmode=disable"
+        return f"{scheme}://app@/app?{query}&tcp_user_timeout=6000&keepalives_idle=2&keepalives_interval=1{more}"
+
+    def named_url(self, hosts="db1,db2,db3"):
+        return self.portable_url(hosts, "&http_port=" + self.http_ports())
 
     def plain_url(self):
         return re.sub("http_port=[^&]*&", "", self.url())
@@ -91,6 +102,7 @@ class Cluster:
 
     def close(self):
         for node in self.nodes:
+            node.frozen = False
             for each in [*node.listeners, *node.sessions]:
                 with contextlib.suppress(OSError):
                     each.shutdown(socket.SHUT_RDWR)
@@ -100,14 +112,14 @@ class Node:
     def __init__(self, cluster, address):
         self.cluster, self.address, self.started = cluster, address, 1_700_000_000_000_000 + next(_numbers)
         self.frozen, self.logins, self.questions, self.cancels, self.sessions = False, 0, 0, 0, set()
-        self.http_listen, self.at_login = "*:8008", None
+        self.http_listen, self.at_login, self.reads_after = "*:8008", None, 0
         # None, "silent", "Patroni", another node that answers in its place, or the bytes of an answer.
         self.http = None
         self.listeners = [_listen(address, self._serve_sql), _listen(address, self._serve_http)]
         self.port, self.http_port = (listener.getsockname()[1] for listener in self.listeners)
 
     def _serve_http(self, peer):
-        peer.recv(4096)
+        request = peer.recv(4096)
         self.questions += 1
         if self.frozen or self.http == "silent":
             _ignore(peer)
@@ -116,6 +128,8 @@ class Node:
         status = "200 OK" if node.cluster.primary is node else "503 Service Unavailable"
         if status == "200 OK" and self.http != "Patroni":
             body |= {"cluster_id": node.cluster.id, "postmaster_start_us": node.started}
+        if b"/cluster" in request:
+            status, body = "200 OK", {"members": [{"state": "streaming"}] * node.cluster.running}
         usual = f"HTTP/1.1 {status}\r\n\r\n{json.dumps(body)}\n".encode()
         peer.sendall(self.http if isinstance(self.http, bytes) else usual)
 
@@ -153,6 +167,8 @@ class _Session:
         self.send(b"Z", self.status)
 
     def log_in(self):
+        if not self.reader.peek(1) and self.node.frozen:  # A knock.
+            wait_until(lambda: not self.node.frozen, 3600)
         while (code := struct.unpack("!i", self.read()[:4])[0]) in (80877103, 80877104):
             self.peer.sendall(b"N")
         self.node.cancels += code == 80877102
@@ -177,6 +193,7 @@ class _Session:
         self.log_in()
         prepared, sql, bound, failed = {}, "", b"", False
         while (kind := self.reader.read(1)) not in (b"", b"X"):
+            time.sleep(self.node.reads_after)
             body = self.read()
             if self.node.frozen:
                 _ignore(self.peer)
@@ -207,6 +224,7 @@ class _Session:
     def row(self, sql, bound=b""):
         answers = {
             "pg_postmaster_start_time": [self.node.started, self.node.http_listen],
+            "to_regprocedure": [self.cluster.tokens and not self.cluster.has_extension],
             "was_committed": [any(token.encode() in bound for token in self.cluster.committed)],
             "version()": ["PostgreSQL 15.0"],
             "current_schema": ["public"],

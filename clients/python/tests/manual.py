@@ -17,13 +17,15 @@ def _compile(heading, index):
     section = re.search(rf"^#+ {re.escape(heading)}\n(.*?)(?=^#+ |\Z)", PAGE, re.DOTALL | re.MULTILINE)[1]
     code = textwrap.dedent(re.findall(r"(?:^    .*\n\n?)+", section, re.MULTILINE)[index])
     if IS_PLAIN:
-        code = code.replace("pg_replica.django", "django.db.backends.postgresql").replace("pg_replica.", "")
+        code = code.replace("pg_replica.", "")
     return compile(code, heading, "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
 
 
-def printed(heading, index, result, url):
+def printed(heading, index, result, url, after=()):
+    """after has the blocks that this one builds on."""
     names = {"url": url}
-    exec(_compile(heading, index), names)
+    for each in (*after, index):
+        exec(_compile(heading, each), names)
     return names[result]
 
 

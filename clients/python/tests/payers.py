@@ -165,10 +165,9 @@ def pay(name, payment):
 
 
 logging.basicConfig()
-kept = {**printed("Django", 0, "DATABASES", URL)["default"], "CONN_MAX_AGE": None}
-# With the plain driver, the pool refuses the option conninfo.
-options = import_module("psycopg.conninfo").conninfo_to_dict(URL) if IS_PLAIN else kept["OPTIONS"]
-pooled = {**kept, "CONN_MAX_AGE": 0, "CONN_HEALTH_CHECKS": True, "OPTIONS": {**options, "pool": POOL}}
+heading = "Django without the library" if IS_PLAIN else "Django"
+kept = {**printed(heading, 0, "DATABASES", URL)["default"], "CONN_MAX_AGE": None}
+pooled = {**kept, "CONN_MAX_AGE": 0, "CONN_HEALTH_CHECKS": True, "OPTIONS": {**kept["OPTIONS"], "pool": POOL}}
 settings.configure(DATABASES={"default": kept, "pooled": pooled}, USE_TZ=True)
 django.setup()
 

@@ -1,6 +1,7 @@
 """asyncpg's pool, and the limits that the README names. When one of these is gone, so must its sentence."""
 
 import asyncio
+import contextlib
 import struct
 
 import asyncpg
@@ -45,14 +46,19 @@ def test_a_lost_commit_of_asyncpg_keeps_its_own_error(cluster):
 
 @with_connect
 @with_and_without
-def test_the_limit_of_a_timeout_on_a_frozen_primary(cluster, connect):
+def test_a_timeout_on_a_frozen_primary_ends_only_with_the_library(cluster, connect):
     async def use():
         pool = await pool_of_one(cluster, connect)
         cluster.primary.frozen = True
         request = asyncio.ensure_future(pool.execute("WAIT", timeout=0.01))
         await asyncio.to_thread(wait_until, lambda: cluster.nodes[0].cancels)
         cluster.promote(1)
-        assert not (await asyncio.wait([request], timeout=0.5))[0]
+        if connect is asyncpg.connect:
+            assert not (await asyncio.wait([request], timeout=0.5))[0]
+        else:
+            with pytest.raises((asyncio.TimeoutError, asyncpg.ConnectionDoesNotExistError)):
+                await request
+            assert await pool.fetchval("SELECT port") == cluster.primary.port
         pool.terminate()
 
     loop = asyncio.new_event_loop()  # asyncio.run() would wait for the request.
@@ -115,3 +121,39 @@ def test_the_limit_of_an_error_after_a_commit_that_has_succeeded(cluster, connec
 def test_the_hosts_of_a_url(url, hosts, ports):
     found = pg_replica.asyncpg._parameters(url, {})
     assert (found["host"], found["port"]) == (hosts, ports)
+
+
+def test_a_task_that_is_canceled_in_a_transaction_ends_with_its_frozen_primary(cluster):
+    async def pay():
+        connection = await pg_replica.asyncpg.connect(cluster.url())
+        async with connection.transaction():
+            await connection.execute("WAIT")
+
+    async def cancel():
+        task = asyncio.ensure_future(pay())
+        await asyncio.to_thread(wait_until, lambda: "WAIT" in cluster.statements)
+        cluster.primary.frozen = True
+        task.cancel()
+        await asyncio.to_thread(wait_until, lambda: cluster.nodes[0].cancels)
+        cluster.promote(1)
+        with contextlib.suppress(asyncio.CancelledError, asyncpg.ConnectionDoesNotExistError):
+            await task
+
+    asyncio.run(cancel())
+
+
+@pytest.mark.parametrize("driver", ["asyncpg"], indirect=True)
+def test_the_environment_may_ask_for_a_writable_node(cluster, driver, monkeypatch):
+    monkeypatch.setenv("PGTARGETSESSIONATTRS", "read-write")
+    cluster.promote(2)
+    cluster.primary.http = b""
+    assert driver.port(driver.connect(cluster.url(""))) == cluster.nodes[2].port
+
+
+@pytest.mark.skipif(asyncpg.__version__ < "0.28", reason="asyncpg has no such enum yet")
+@pytest.mark.parametrize("driver", ["asyncpg"], indirect=True)
+def test_asyncpgs_enum_may_ask_for_a_writable_node(cluster, driver):
+    wanted = asyncpg.connect_utils.SessionAttribute.read_write
+    connection = driver.connect(cluster.url(""), target_session_attrs=wanted)
+    cluster.freeze_and_promote()
+    pytest.raises(asyncpg.ConnectionDoesNotExistError, driver.port, connection)

@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import os
 import socket
 import threading
 import time
@@ -60,10 +59,10 @@ def test_logins_with_a_short_timeout_get_through_when_only_the_primarys_port_is_
     asyncio.run(log_in())
 
 
-def test_only_the_first_login_costs_a_statement(cluster, driver):
+def test_only_the_first_login_costs_statements(cluster, driver):
     for _ in range(3):
         driver.connect(cluster.url())
-    assert cluster.statements == [_login.WHO_IS_THERE]
+    assert cluster.statements == [_login.WHO_IS_THERE] + [_login.LACKS_EXTENSION] * (driver.name != "asyncpg")
 
 
 def test_a_new_connection_is_as_the_driver_makes_it(cluster, libpq):
@@ -181,7 +180,7 @@ def search_only_in_the_watcher(cluster, is_wanted, search=_cluster.Cluster.searc
 
 def test_silent_ports_are_waited_for_together_and_once(cluster, monkeypatch):
     monkeypatch.setattr(_cluster, "CALM_SECONDS", 3600)
-    monkeypatch.setattr(_cluster, "_start_thread", lambda run: None)
+    monkeypatch.setattr(_cluster, "start_thread", lambda run, name: True)
     rounds = []
     monkeypatch.setattr(_cluster, "ask", lambda places: rounds.append(1) or _http.ask(places))
     for node in cluster.nodes:
@@ -207,7 +206,7 @@ def test_a_url_that_asks_for_no_writable_node_is_left_to_the_driver(cluster, dri
 def test_a_single_host_is_left_to_the_driver(cluster, driver, warnings):
     node = cluster.primary
     driver.connect(f"postgresql://app@127.0.0.1:{node.port}/app?http_port={node.http_port}&connect_timeout=2")
-    assert not node.questions and not warnings() and not cluster.statements
+    assert not node.questions and not warnings() and _login.WHO_IS_THERE not in cluster.statements
 
 
 @pytest.mark.parametrize("form", ["names", "hostaddr", "keywords", "environment", "IPv6"])
@@ -315,33 +314,10 @@ def test_asyncpg_gives_a_slow_login_to_a_healthy_primary_more_than_connect_timeo
     asyncio.run(connect())
 
 
-def test_the_name_of_a_lost_host_is_not_looked_up_during_the_failover(cluster, monkeypatch):
-    with pg_replica.psycopg.connect(cluster.url(), autocommit=True) as connection:
-        looked_up = []
-        monkeypatch.setattr(_cluster, "resolve", lambda node: looked_up.append(node.port) or _http.resolve(node))
-        now = time.monotonic
-        monkeypatch.setattr(time, "monotonic", lambda: now() + 60)
-        cluster.await_questions()
-        cluster.freeze_and_promote()
-        pytest.raises(psycopg.OperationalError, connection.execute, "WAIT")
-    assert cluster.nodes[1].port in looked_up and cluster.nodes[0].port not in looked_up
-
-
 def young_session(cluster):
     """The watcher gets no answer after this login, until the test sets http to None."""
     cluster.primary.at_login = lambda: setattr(cluster.primary, "http", b"")
     return pg_replica.psycopg.connect(cluster.url(), autocommit=True)
-
-
-@pytest.mark.parametrize(("later_start", "later_timeline"), [(0, 0), (1, 0), (0, 1)])
-def test_a_young_session_probes_a_server_that_has_changed_since_its_answer(cluster, later_start, later_timeline):
-    with young_session(cluster) as connection, socket.socket(fileno=os.dup(connection.fileno())) as copy:
-        cluster.primary.started += later_start
-        cluster.timeline += later_timeline
-        cluster.primary.http = None
-        cluster.await_questions()
-        assert (copy.getsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE) == 1) == bool(later_start or later_timeline)
-        connection.execute("SELECT 1")
 
 
 def test_a_young_session_ends_when_its_host_has_rebooted_and_is_the_primary_again(cluster):

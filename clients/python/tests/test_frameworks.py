@@ -14,7 +14,7 @@ import sqlalchemy
 from django.conf import settings
 from django.db import DatabaseError, OperationalError, connections, transaction
 from django.db.utils import ConnectionHandler
-from fakes import wait_until
+from fakes import Cluster, wait_until
 from manual import printed
 from psycopg.rows import DictRow
 
@@ -152,11 +152,14 @@ def own_loads(text):
 
 
 @with_sqlalchemy_2
-@pytest.mark.parametrize("heading", ["SQLAlchemy", "SQLAlchemy without the library"])
-def test_the_engines_of_the_manual_keep_the_adapters_of_the_dialect(cluster, monkeypatch, heading):
+@pytest.mark.parametrize(
+    ("heading", "index"), [("SQLAlchemy", 0), ("SQLAlchemy", 1), ("SQLAlchemy without the library", 0)]
+)
+def test_the_engines_of_the_manual_keep_the_adapters_of_the_dialect(cluster, monkeypatch, heading, index):
     create = functools.partial(sqlalchemy.create_engine, json_deserializer=own_loads)
     monkeypatch.setattr(sqlalchemy, "create_engine", create)
-    engine = printed(heading, 0, "engine", cluster.url() if heading == "SQLAlchemy" else cluster.plain_url())
+    more = f"&http_port={cluster.http_ports()}" if heading == "SQLAlchemy" else ""
+    engine = printed(heading, index, "engine", cluster.portable_url(None, more))
     with engine.connect() as connection:
         assert load_json(connection.connection.driver_connection) == "own"
     engine.dispose()
@@ -178,6 +181,52 @@ def test_an_async_engine_follows_and_keeps_the_adapters_of_the_dialect(cluster, 
         await engine.dispose()
 
     asyncio.run(use())
+
+
+@pytest.mark.parametrize("scheme", ["pgreplica", "pgreplica_psycopg2"])
+def test_an_engine_gets_the_library_by_its_scheme(cluster, scheme):
+    url = cluster.portable_url(None, f"&http_port={cluster.http_ports()}", "postgresql+" + scheme)
+    engine = sqlalchemy.create_engine(url, pool_pre_ping=True)
+    cluster.lose_commit = "after"
+    with engine.begin() as connection:
+        connection.execute(sqlalchemy.text("INSERT"))
+    with pytest.raises(sqlalchemy.exc.OperationalError), engine.connect() as connection:
+        cluster.freeze_and_promote(2)
+        connection.execute(sqlalchemy.text("WAIT"))
+    engine.dispose()
+
+
+@with_sqlalchemy_2
+@pytest.mark.parametrize("scheme", ["pgreplica", "pgreplica_asyncpg"])
+def test_an_async_engine_gets_the_library_by_its_scheme(cluster, scheme):
+    from sqlalchemy.ext.asyncio import create_async_engine
+
+    async def use():
+        url = cluster.portable_url(None, f"&http_port={cluster.http_ports()}", "postgresql+" + scheme)
+        engine = create_async_engine(url)
+        async with engine.connect() as connection:
+            cluster.freeze_and_promote()
+            with pytest.raises(sqlalchemy.exc.DBAPIError):
+                await connection.execute(sqlalchemy.text("WAIT"))
+        await engine.dispose()
+
+    asyncio.run(use())
+
+
+@pytest.mark.parametrize("address", ["127.0.0.1", "::1"])
+def test_one_url_serves_the_library_and_the_plain_drivers(driver, address):
+    try:
+        cluster = Cluster(address)
+    except OSError:
+        pytest.skip("this machine has no IPv6")
+    cluster.promote(1)
+    url, port = cluster.portable_url(), cluster.primary.port
+    assert driver.port(driver.connect(url, http_port=cluster.http_ports())) == port
+    engine = sqlalchemy.create_engine(url.replace("://", "+psycopg2://"))
+    with psycopg.connect(url) as plain, engine.connect() as connection:
+        assert plain.info.port == connection.execute(sqlalchemy.text("SELECT port")).scalar() == port
+    engine.dispose()
+    cluster.close()
 
 
 def test_sqlalchemy_marks_an_08007_as_a_lost_connection(cluster):
@@ -269,3 +318,21 @@ def test_django_takes_the_hosts_in_its_own_settings_too(cluster, database):
 @with_django_pool
 def test_djangos_pool_takes_a_class_with_a_type_of_rows(database):
     database({"min_size": 1, "connection_class": psycopg.Connection[DictRow]}).cursor().execute("SELECT 1")
+
+
+@pytest.mark.parametrize("pool", [None, pytest.param({"min_size": 1}, marks=with_django_pool)])
+def test_other_packages_connect_with_djangos_parameters(cluster, database, pool):
+    database = database(pool)
+    database.cursor().execute("SELECT 1")
+    plain = psycopg2 if django.VERSION < (4, 2) else psycopg
+    plain.connect(**database.get_connection_params()).close()
+
+
+def test_tools_find_the_cluster_in_the_printed_settings(database):
+    url = "postgresql://app:secret@db1,db2,db3/shop?target_session_attrs=read-write&resolve_timeout=9"
+    given = printed("Django", 0, "DATABASES", url)["default"]
+    expected = {"HOST": "db1,db2,db3", "PORT": "5432", "NAME": "shop", "USER": "app", "PASSWORD": "secret"}
+    assert given.items() >= expected.items() and given["OPTIONS"] == {"target_session_attrs": "read-write"}
+    client = database(**given).client
+    args, env = client.settings_to_cmd_args_env(client.connection.settings_dict, [])
+    assert "db1,db2,db3" in args and env["PGTARGETSESSIONATTRS"] == "read-write"

@@ -13,18 +13,18 @@ SOURCE = Path(__file__).parent.parent
 BLOCKS = re.findall(r"(?:^    pip .*\n)+", (SOURCE / "README.md").read_text(), re.MULTILINE)
 
 
-@pytest.mark.parametrize("block", BLOCKS, ids=["git", "wheel"])
+@pytest.mark.parametrize("block", BLOCKS, ids=["clone", "git", "wheel"])
 def test_the_package_installs(tmp_path, block):
     pytest.importorskip("pip")
     clone, target = tmp_path / "clone", tmp_path / "target"
     shutil.copytree(SOURCE, clone / "clients/python", ignore=shutil.ignore_patterns(".*", "build", "*.egg-info"))
-    version = re.search('^version = "(.*)"', (SOURCE / "pyproject.toml").read_text(), re.MULTILINE)[1]
     script = f"""
         git -C {clone} init -q && git -C {clone} add .
-        git -C {clone} -c user.name=test -c user.email=test@localhost commit -qm test && git -C {clone} tag v{version}
+        git -C {clone} -c user.name=test -c user.email=test@localhost commit -qm test
         pip() {{ {sys.executable} -m pip "$@" --quiet --no-index --no-build-isolation --no-cache-dir; }}
         {block.replace("URL", f"file://{clone}").replace("/path/to/pg_replica", str(clone))}
-        PYTHONPATH={target} {sys.executable} -c 'import pg_replica.psycopg, pg_replica.django.base'"""
+        PYTHONPATH={target} {sys.executable} -c 'import pg_replica.psycopg, pg_replica.django.base'
+        PYTHONPATH={target} {sys.executable} -c 'import sqlalchemy as s; s.create_engine("postgresql+pgreplica://")'"""
     subprocess.run(["bash", "-ec", script], cwd=tmp_path, env={**os.environ, "PIP_TARGET": str(target)}, check=True)
     shipped = {path.relative_to(target) for path in (target / "pg_replica").rglob("*.*")}
     assert shipped >= {

@@ -74,7 +74,8 @@ def test_nothing_is_left_behind(cluster):
         count = lambda: (len(os.listdir("/proc/self/fd")), len(os.listdir("/proc/self/task")))
         before = count()
         kept = [driver.connect(url) for driver in [pg_replica.psycopg, pg_replica.psycopg2] * 10]
-        assert count()[1] == before[1] + 1
+        while count()[1] != before[1] + 1:
+            time.sleep(0.01)
         print("ready")
         for connection in kept:
             connection.close()

@@ -6,17 +6,34 @@ import importlib
 import types
 from typing import Any, get_origin
 
-from django.db.backends.postgresql import base
+from django.db.backends.postgresql import base, client
 
-from .._login import take
+from . import OWN, spread
 
 _IS_PSYCOPG2 = base.Database.__name__ == "psycopg2"
 _ours = importlib.import_module("pg_replica." + base.Database.__name__)
+# Django passes none of these on to psql. Without the first, psql would stay on a standby.
+_FOR_PSQL = {
+    "target_session_attrs": "PGTARGETSESSIONATTRS",
+    "connect_timeout": "PGCONNECT_TIMEOUT",
+    "hostaddr": "PGHOSTADDR",
+    "options": "PGOPTIONS",
+}
 
 
-def _class_for(pool: Any) -> type:
+class DatabaseClient(client.DatabaseClient):  # type: ignore[misc]
+    @classmethod
+    def settings_to_cmd_args_env(cls, settings_dict: dict[str, Any], parameters: Any) -> tuple[Any, Any]:
+        args, env = super().settings_to_cmd_args_env(settings_dict, parameters)
+        options = settings_dict["OPTIONS"]
+        more = {variable: str(options[name]) for name, variable in _FOR_PSQL.items() if name in options}
+        return args, {**more, **(env or {})} or None
+
+
+def _class_for(pool: Any, own: dict[str, str]) -> type:
     """Django makes the pool itself, so its connections do what the pools of pg_replica.psycopg_pool do."""
     given: Any = get_origin(pool.connection_class) or pool.connection_class
+    pool.kwargs.update(own)
 
     def execute(self: Any, query: Any, *args: Any, **kwargs: Any) -> Any:
         try:
@@ -33,25 +50,24 @@ class DatabaseWrapper(base.DatabaseWrapper):  # type: ignore[misc]
     if not _IS_PSYCOPG2:
         Database = types.SimpleNamespace(**{**vars(base.Database), "connect": _ours.connect})
 
+    client_class = DatabaseClient
     _lost_in_commit = False
     run_on_commit: list[Any]
+
+    def __init__(self, settings_dict: dict[str, Any], *args: Any, **kwargs: Any) -> None:
+        settings_dict.update(spread(settings_dict))
+        super().__init__(settings_dict, *args, **kwargs)
 
     @property
     def pool(self) -> Any:
         pool = getattr(super(), "pool", None)
         if pool and not hasattr(pool.connection_class, "pg_replica_pool"):
-            pool.connection_class = _class_for(pool)
+            pool.connection_class = _class_for(pool, self.settings_dict[OWN])
         return pool
 
-    def get_connection_params(self) -> dict[str, Any]:
-        """The option conninfo has a URL. The pool has an argument of that name, so the URL is taken apart."""
-        parameters: dict[str, Any] = super().get_connection_params()
-        url = parameters.pop("conninfo", "")
-        if _IS_PSYCOPG2:
-            return dict(_ours.arguments(**{"dsn": url, **parameters}))
-        for name in ("http_port", "resolve_timeout"):
-            url, parameters[name] = take(name, url, parameters)
-        return {**base.Database.conninfo.conninfo_to_dict(url), **parameters}
+    def get_new_connection(self, conn_params: dict[str, Any]) -> Any:
+        parameters = {**conn_params, **self.settings_dict[OWN]}
+        return super().get_new_connection(_ours.arguments(**parameters) if _IS_PSYCOPG2 else parameters)
 
     def connect(self) -> None:
         self._lost_in_commit = False

@@ -1,0 +1,85 @@
+"""A library that could not do its job tomorrow says so today, and only then."""
+
+import contextlib
+import socket
+import threading
+
+import pytest
+
+import pg_replica.psycopg
+from pg_replica import _cluster
+
+pytestmark = pytest.mark.with_survey
+
+
+@pytest.fixture
+def surveyed(monkeypatch):
+    """Logs in, and returns when the library has looked at all nodes twice."""
+    done, survey = threading.Semaphore(0), _cluster.Cluster._survey
+    monkeypatch.setattr(_cluster, "SURVEY_SECONDS", 0.3)
+    monkeypatch.setattr(_cluster.Cluster, "_survey", lambda cluster: (survey(cluster), done.release()))
+
+    def log_in(url):
+        with pg_replica.psycopg.connect(url, autocommit=True):
+            assert done.acquire(timeout=20) and done.acquire(timeout=20)
+
+    return log_in
+
+
+def stop(node):
+    for listener in node.listeners:
+        with contextlib.suppress(OSError):
+            listener.shutdown(socket.SHUT_RDWR)
+
+
+def test_closed_ports_of_standbys_get_one_warning(cluster, names, surveyed, warnings):
+    cluster.nodes[1].http, cluster.nodes[2].http = b"", b""
+    surveyed(cluster.named_url())
+    assert len(warnings()) == 1 and 'does not answer on "db2", "db3"' in warnings()[0]
+
+
+@pytest.mark.parametrize("is_frozen", [False, True])
+@pytest.mark.parametrize("runs", [False, True])
+def test_a_silent_node_gets_a_warning_only_if_it_runs(cluster, names, surveyed, warnings, is_frozen, runs):
+    cluster.running, cluster.nodes[2].frozen = 2 + runs, is_frozen
+    if not is_frozen:
+        stop(cluster.nodes[2])
+    surveyed(cluster.named_url())
+    assert ['address of "db3"' in each for each in warnings()] == [True] * runs
+
+
+def test_a_mistyped_name_gets_one_warning_at_the_login(cluster, names, surveyed, warnings):
+    pg_replica.psycopg.connect(cluster.named_url("db1,db2,db33")).close()
+    assert len(warnings()) == 1 and 'found for "db33"' in warnings()[0]
+    surveyed(cluster.named_url("db1,db2,db33"))
+    assert len(warnings()) == 1
+
+
+def test_blanks_in_the_list_do_no_harm(cluster, names, libpq, warnings):
+    connection = libpq.connect(cluster.named_url("db1,%20db2,%20db3"))
+    cluster.freeze_and_promote()
+    pytest.raises(libpq.lost, libpq.port, connection)
+    assert libpq.port(libpq.connect(cluster.named_url("db1,%20db2,%20db3"))) == cluster.nodes[1].port
+    assert not any("db2" in each and "closed" not in each for each in warnings())
+
+
+def test_the_http_port_is_learned_from_the_server(cluster, surveyed, warnings, monkeypatch):
+    """The fakes share one host, so that port cannot be right for all."""
+    monkeypatch.setattr(pg_replica._login, "HTTP_PORT", cluster.nodes[2].http_port)
+    cluster.primary.http_listen = f"*:{cluster.primary.http_port}"
+    surveyed(cluster.portable_url())
+    assert cluster.primary.questions
+    assert len(warnings()) == 1 and "one port for each host" in warnings()[0]
+
+
+@pytest.mark.parametrize(
+    ("tokens", "extension", "words"),
+    [(True, True, None), (False, True, "report_commit_token = on"), (True, False, "CREATE EXTENSION")],
+)
+def test_commits_that_cannot_be_resolved_get_one_warning(cluster, libpq, warnings, tokens, extension, words):
+    cluster.tokens, cluster.has_extension = tokens, extension
+    for _ in range(2):
+        connection = libpq.connect(cluster.url())
+        libpq.execute(connection, "INSERT")
+        libpq.call(connection.commit())
+    assert [words in each for each in warnings()] == [True] * bool(words)
