@@ -1,13 +1,14 @@
 package pgreplica
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"maps"
-	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -20,18 +21,22 @@ var (
 	patience   = 3 * time.Second
 )
 
+// Without connect_timeout, pgx waits for as long as Linux tries to connect.
+const longestDial = 130 * time.Second
+
 // A session is one connection to a primary. The cluster's mutex guards own and confirmed.
 //
 // Each promotion takes a new timeline, and a node says 200 only while its lease is open. So when a node of the same
-// cluster says 200 on a later timeline, the session's server acknowledges nothing more. Silence alone closes nothing.
+// cluster says 200 on a later timeline, the session's server acknowledges nothing more. Silence is left to the
+// TCP timeouts.
 type session struct {
 	// The postmaster's start time as this session has told it, or 0 if it was not asked.
 	started int64
 	// An answer of the session's own server, and whether it is from after the login.
 	own       *answer
 	confirmed bool
-	// end closes the socket. probe sends TCP keepalives, which a host resets if it has rebooted since the login.
-	end, probe func()
+	// end closes the socket.
+	end func()
 }
 
 // A server can be promoted anew between an answer and the login, so only a later answer is final.
@@ -48,28 +53,34 @@ func (s *session) sharesClusterWith(a *answer) bool {
 
 // A cluster has the sessions of one list of hosts.
 type cluster struct {
-	nodes  []node
-	dial   pgconn.DialFunc
-	lookup pgconn.LookupFunc
+	nodes []node
+	names map[string]*name
+	dial  pgconn.DialFunc
+	// The same nodes with the HTTP port that their primary has named.
+	moved atomic.Pointer[cluster]
 
 	mutex sync.Mutex
 	// The ID is empty until a session has shown that the HTTP ports belong to its cluster.
 	id string
 	// While the primary's HTTP port is of no use, logins do not wait for it.
-	unusable              bool
-	askedAt, lackingSince time.Time
-	primary               *answer
-	ips                   map[node][]string
-	sessions              map[*session]bool
-	stopWatching          context.CancelFunc
+	unusable                          bool
+	askedAt, lackingSince, surveyedAt time.Time
+	// The primary for as long as it answers, and also afterwards.
+	primary, latest *answer
+	warned          map[node]bool
+	sessions        map[*session]bool
+	stopWatching    context.CancelFunc
 }
 
 type clusters struct{ byNodes sync.Map }
 
 func (all *clusters) of(nodes []node, config *pgconn.Config) *cluster {
+	names := map[string]*name{}
+	for _, n := range nodes {
+		names[n.host] = &name{host: n.host, lookup: config.LookupFunc}
+	}
 	c, _ := all.byNodes.LoadOrStore(fmt.Sprint(nodes), &cluster{
-		nodes: nodes, dial: config.DialFunc, lookup: config.LookupFunc,
-		ips: map[node][]string{}, sessions: map[*session]bool{},
+		nodes: nodes, names: names, dial: config.DialFunc, warned: map[node]bool{}, sessions: map[*session]bool{},
 	})
 	return c.(*cluster)
 }
@@ -119,7 +130,11 @@ func (c *cluster) askAll(ctx context.Context) <-chan *answer {
 	var asking sync.WaitGroup
 	for _, n := range c.nodes {
 		asking.Go(func() {
-			for _, ip := range c.resolve(ctx, n) {
+			patience := answerTime
+			if isNew, _, _ := c.names[n.host].state(); isNew {
+				patience = firstLookupTime
+			}
+			for _, ip := range c.names[n.host].ips(ctx, patience) {
 				asking.Go(func() {
 					select {
 					case answers <- ask(ctx, c.dial, n, ip):
@@ -136,43 +151,12 @@ func (c *cluster) askAll(ctx context.Context) <-chan *answer {
 	return answers
 }
 
-// resolve falls back on the former addresses, because looking up a lost host can take seconds.
-func (c *cluster) resolve(ctx context.Context, n node) []string {
-	limit := answerTime
-	if len(c.ipsOf(n)) == 0 {
-		limit = 2 * time.Second
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	if found, err := c.lookup(ctx, n.host); err == nil {
-		ips := slices.Clone(found)
-		for i, each := range ips {
-			if ip, _, err := net.SplitHostPort(each); err == nil {
-				ips[i] = ip
-			}
-		}
-		c.mutex.Lock()
-		c.ips[n] = ips
-		c.mutex.Unlock()
-	}
-	return c.ipsOf(n)
-}
-
-func (c *cluster) ipsOf(n node) []string {
-	c.mutex.Lock()
-	defer c.mutex.Unlock()
-	return c.ips[n]
-}
-
 func (c *cluster) judge(sessions []*session, primary *answer) {
 	var replaced []*session
 	c.mutex.Lock()
-	c.primary, c.lackingSince = primary, time.Time{}
+	c.primary, c.latest, c.lackingSince = primary, primary, time.Time{}
 	for _, s := range sessions {
 		if s.isConfirmedBy(primary) {
-			if s.own != nil && (s.own.Started != primary.Started || s.own.Timeline != primary.Timeline) {
-				s.probe() // Only the server's host knows whether the login came before that change, or after it.
-			}
 			s.own, s.confirmed = primary, true
 			c.id, c.unusable = primary.ClusterID, false
 		} else if c.sessions[s] && s.sharesClusterWith(primary) && primary.Timeline > s.own.Timeline {
@@ -196,28 +180,69 @@ func isFailingOver(answers []*answer) bool {
 
 // A finding is what the HTTP ports have told a login.
 type finding struct {
-	primary      *answer
+	primary *answer
+	others  []*answer
+	// A former primary that is silent, and whether the driver need not try it too.
+	former *answer
+	isGone bool
+	// Whether the primary's port is known to be this cluster's.
+	isTrusted    bool
 	asked, heard bool
 }
 
-// find looks for the primary before a login. Only ports that are known to be this cluster's can make a login wait, and
-// all logins together wait for one span of patience.
-func (c *cluster) find(ctx context.Context) finding {
+func (f *finding) hasHeard(n node) bool {
+	return slices.ContainsFunc(f.others, func(a *answer) bool { return a.node == n })
+}
+
+// find looks for the primary before a login. It waits only for a promotion that it would see, on ports that are known to
+// be this cluster's. All logins together wait for one span of patience.
+func (c *cluster) find(ctx context.Context, connectTimeout time.Duration) finding {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	if deadline, ok := ctx.Deadline(); ok {
-		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2) // The driver needs time, too.
 		defer cancel()
 	}
+	var knocked time.Time
+	var heard atomic.Int32
 	for {
 		c.mutex.Lock()
-		id, unusable := c.id, c.unusable
+		id, unusable, latest := c.id, c.unusable, c.latest
 		c.mutex.Unlock()
 		if unusable {
 			return finding{}
 		}
-		primary, others := c.search(ctx, func(a *answer) bool { return id == "" || a.ClusterID == id })
-		if primary != nil || id == "" || !isFailingOver(others) || c.lackingFor() > patience || !sleep(ctx, searchTime) {
-			return finding{primary, true, primary != nil || len(others) > 0 || ctx.Err() != nil}
+		f := finding{asked: true, isTrusted: id != ""}
+		f.primary, f.others = c.search(ctx, func(a *answer) bool { return id == "" || a.ClusterID == id })
+		f.heard = f.primary != nil || len(f.others) > 0 || ctx.Err() != nil
+		if f.primary != nil || id == "" || latest == nil {
+			return f
+		}
+		if !f.hasHeard(latest.node) {
+			f.former = latest
+		}
+		if !isFailingOver(f.others) ||
+			slices.ContainsFunc(c.nodes, func(n node) bool { return n != latest.node && !f.hasHeard(n) }) {
+			return f
+		}
+		waits := c.lackingFor() < patience
+		// The driver would wait for a lost host, and miss the promotion meanwhile. So the login does that waiting.
+		if f.former != nil {
+			if knocked.IsZero() {
+				knocked = time.Now()
+				go func() { heard.Store(int32(c.knock(ctx, latest.node, latest.ip))) }()
+			}
+			switch door(heard.Load()) {
+			case answered:
+				return f
+			case silent:
+				waits = waits || time.Since(knocked) < cmp.Or(connectTimeout, longestDial)
+				f.isGone = !waits
+			case refused:
+			}
+		}
+		if !waits || !sleep(ctx, searchTime) {
+			return f
 		}
 	}
 }
@@ -232,6 +257,7 @@ func (c *cluster) lackingFor() time.Duration {
 }
 
 func (c *cluster) watch(s *session) {
+	c.checkNames()
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	c.sessions[s] = true
@@ -240,6 +266,7 @@ func (c *cluster) watch(s *session) {
 		ctx, c.stopWatching = context.WithCancel(context.Background())
 		go c.run(ctx)
 	}
+	c.surveyIfDueLocked()
 	// Sessions may be too short for the watcher to see one.
 	if c.unusable && time.Since(c.askedAt) > calmTime {
 		c.askedAt = time.Now()
@@ -280,6 +307,11 @@ func (c *cluster) run(ctx context.Context) {
 		if primary, others := c.search(ctx, isOfInterest); primary == nil && isFailingOver(others) {
 			// In a long outage, the questions of all processes must not keep the remaining nodes busy.
 			pause = min(max(searchTime, c.lackingFor()/50), calmTime/2)
+		} else if ctx.Err() == nil {
+			c.checkNames()
+			c.mutex.Lock()
+			c.surveyIfDueLocked()
+			c.mutex.Unlock()
 		}
 	}
 }

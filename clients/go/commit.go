@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -17,8 +18,15 @@ const (
 	tokenName      = "pg_replica.commit_token"
 	nothingWritten = "none"
 	// This asks as the login role, which may end the lost session also after ALTER ROLE ... SET role.
-	question = "SELECT pg_replica.was_committed($1::text) FROM pg_catalog.set_config('role', 'none', true)"
+	question       = "SELECT pg_replica.was_committed($1::text) FROM pg_catalog.set_config('role', 'none', true)"
+	lacksExtension = "SELECT CASE WHEN pg_catalog.current_setting('pg_replica.report_commit_token', true) = 'on' " +
+		"THEN pg_catalog.to_regprocedure('pg_replica.commit_token()') IS NULL END"
+	notResolved    = "pg_replica: commits in doubt cannot be resolved: "
+	needsExtension = "this database needs CREATE EXTENSION pg_replica or ALTER EXTENSION pg_replica UPDATE"
 )
+
+// The hosts, databases and roles for which lacksExtension was asked.
+var checked sync.Map
 
 // The server answers within 4 s, unless its own commit waits. Tests change this.
 var questionTime = 5 * time.Second
@@ -48,16 +56,42 @@ func (r resolving) BeginTx(ctx context.Context, options pgx.TxOptions) (pgx.Tx, 
 		return tx, err
 	}
 	if !canResolve(tx.Conn()) {
-		warnOnce("pg_replica: commits in doubt cannot be resolved: that needs a connection of the package pgreplica, " +
-			"and pg_replica.report_commit_token = on")
 		return tx, nil
 	}
 	return &resolvingTx{Tx: tx}, nil
 }
 
-// In a transaction that has just begun, the server reports "none" if tokens are on.
+// In a transaction that has just begun, a primary reports "none" if tokens are on.
 func canResolve(conn *pgx.Conn) bool {
-	return loginOf(conn) != nil && conn.PgConn().ParameterStatus(tokenName) != ""
+	switch state := conn.PgConn(); {
+	case loginOf(conn) == nil:
+		warnOnce(notResolved + "that needs a connection of the package pgreplica")
+	case state.ParameterStatus(tokenName) != "":
+		return true
+	case state.ParameterStatus("in_hot_standby") != "on":
+		warnOnce(notResolved + "that needs ALTER ROLE ... SET pg_replica.report_commit_token = on")
+	}
+	return false
+}
+
+// checkExtension fails only if the connection is lost.
+func checkExtension(ctx context.Context, conn *pgconn.PgConn, config *pgconn.Config) error {
+	key := fmt.Sprintf("%v %q %q", nodesOf(config), config.Database, config.User)
+	if isForReaders(config) {
+		return nil
+	} else if _, before := checked.LoadOrStore(key, true); before {
+		return nil
+	}
+	results, err := conn.Exec(ctx, lacksExtension).ReadAll()
+	switch {
+	case conn.IsClosed():
+		return err
+	case err != nil:
+		warnOnce(notResolved + err.Error())
+	case len(results) == 1 && len(results[0].Rows) == 1 && string(results[0].Rows[0][0]) == "t":
+		warnOnce(notResolved + needsExtension)
+	}
+	return nil
 }
 
 type resolvingTx struct {
@@ -148,7 +182,7 @@ func (l *login) wasCommitted(ctx context.Context, token string) (bool, error) {
 			continue
 		}
 		if refusal.Code == "3F000" || refusal.Code == "42883" {
-			return false, errors.New("this database needs CREATE EXTENSION pg_replica or ALTER EXTENSION pg_replica UPDATE")
+			return false, errors.New(needsExtension)
 		}
 		if slices.Contains([]string{"22", "42"}, refusal.Code[:2]) {
 			return false, failure

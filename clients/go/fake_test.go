@@ -40,6 +40,8 @@ func TestMain(m *testing.M) {
 		}
 	}
 	calmTime, questionTime, patience = 20*time.Millisecond, 500*time.Millisecond, time.Hour
+	// Many tests close ports, and would get a warning or not by chance.
+	surveyPause, addressTime = time.Hour, 0
 	slog.SetDefault(slog.New(slog.NewTextHandler(logWriter{}, nil)))
 	os.Exit(m.Run())
 }
@@ -62,12 +64,14 @@ func await(t *testing.T, what string, holds func() bool) {
 // A fake has three nodes on loopback, which speak just enough of PostgreSQL's protocol and of the HTTP port.
 type fake struct {
 	sync.Mutex
-	t                     *testing.T
-	id                    string
-	timeline              int
-	nodes                 []*fakeNode
-	primary               *fakeNode
-	withoutTokens         bool
+	t                               *testing.T
+	id                              string
+	timeline                        int
+	nodes                           []*fakeNode
+	primary                         *fakeNode
+	withoutTokens, withoutExtension bool
+	// How many nodes the primary hears.
+	running               int
 	committed, statements []string
 	// An SQLSTATE with which was_committed() fails, or "silence".
 	refusal string
@@ -84,6 +88,8 @@ type fakeNode struct {
 	questions       int
 	peers           []net.Conn
 	atLogin         func()
+	httpListen      string
+	readsAfter      time.Duration
 	// "", "silent", "closed", "Patroni", or the text of an answer.
 	http string
 	// The node that answers on this node's HTTP port.
@@ -95,12 +101,13 @@ func newFake(t *testing.T) *fake {
 	logged.Reset()
 	logged.Unlock()
 	warned.Clear()
+	checked.Clear()
 	shared.byNodes.Clear()
-	f := &fake{t: t, id: fmt.Sprint("cluster", numbers.Add(1)), timeline: 1}
+	f := &fake{t: t, id: fmt.Sprint("cluster", numbers.Add(1)), timeline: 1, running: 3}
 	f.Lock()
 	defer f.Unlock()
 	for range 3 {
-		n := &fakeNode{fake: f, started: numbers.Add(1)}
+		n := &fakeNode{fake: f, started: numbers.Add(1), httpListen: "*:8008"}
 		n.port, n.httpPort = n.listen(n.serveSQL), n.listen(n.serveHTTP)
 		n.standIn, f.nodes = n, append(f.nodes, n)
 	}
@@ -170,11 +177,14 @@ func (n *fakeNode) drop() {
 func ignore(peer net.Conn) { _, _ = io.Copy(io.Discard, peer) }
 
 func (n *fakeNode) serveHTTP(peer net.Conn) {
-	_, _ = peer.Read(make([]byte, 4096))
+	request := make([]byte, 4096)
+	_, _ = peer.Read(request)
 	state := look(n.fake, func() fakeNode { n.questions++; return *n })
 	switch who := state.standIn; {
 	case state.frozen || state.http == "silent":
 		ignore(peer)
+	case bytes.Contains(request, []byte("/cluster")):
+		_, _ = io.WriteString(peer, strings.Repeat(`{"state": "streaming"}`, look(n.fake, func() int { return n.running })))
 	case state.http == "" || state.http == "Patroni":
 		_, _ = io.WriteString(peer, look(who.fake, func() string {
 			if who.primary != who {
@@ -200,6 +210,12 @@ type fakeSession struct {
 func (n *fakeNode) serveSQL(peer net.Conn) {
 	s := &fakeSession{fakeNode: n, Backend: pgproto3.NewBackend(peer, peer), status: 'I'}
 	first, err := s.ReceiveStartupMessage()
+	if err != nil { // A knock.
+		if look(n.fake, func() bool { return n.frozen }) {
+			<-n.t.Context().Done()
+		}
+		return
+	}
 	if _, ok := first.(*pgproto3.SSLRequest); ok && !look(n.fake, func() bool { return n.frozen }) {
 		_, _ = peer.Write([]byte("N"))
 		return
@@ -217,10 +233,10 @@ func (n *fakeNode) serveSQL(peer net.Conn) {
 	if state.frozen {
 		ignore(peer)
 	}
-	if err != nil || isCancel || state.frozen {
+	if isCancel || state.frozen {
 		return
 	}
-	if login := first.(*pgproto3.StartupMessage).Parameters; login["http_port"]+login["resolve_timeout"] != "" {
+	if login := first.(*pgproto3.StartupMessage).Parameters; login["http_port"]+login["resolve_timeout"]+login["keepalives_idle"] != "" {
 		n.t.Error("the server gets the library's parameters")
 	}
 	if state.atLogin != nil {
@@ -232,6 +248,7 @@ func (n *fakeNode) serveSQL(peer net.Conn) {
 	s.Send(&pgproto3.BackendKeyData{ProcessID: 1, SecretKey: make([]byte, 4)})
 	n.change(s.ready)
 	for sql, argument := "", ""; s.Flush() == nil; {
+		time.Sleep(look(n.fake, func() time.Duration { return n.readsAfter }))
 		message, err := s.Receive()
 		if err != nil {
 			return
@@ -288,7 +305,9 @@ func (s *fakeSession) row(oid uint32, values ...any) {
 }
 
 func (s *fakeSession) execute(sql, argument string) string {
-	s.statements = append(s.statements, sql)
+	if sql != lacksExtension { // Tests count the word "commit".
+		s.statements = append(s.statements, sql)
+	}
 	tag, refusal, isStandby := strings.ToUpper(sql), "", s.primary != s.fakeNode
 	switch {
 	case s.frozen || sql == "WAIT" || sql == question && s.refusal == "silence":
@@ -302,7 +321,9 @@ func (s *fakeSession) execute(sql, argument string) string {
 	case sql == question:
 		s.row(16, map[bool]string{true: "t", false: "f"}[slices.Contains(s.committed, argument)])
 	case sql == whoIsThere:
-		s.row(25, s.started, "*:8008")
+		s.row(25, s.started, s.httpListen)
+	case sql == lacksExtension:
+		s.row(16, map[bool]string{true: "t", false: "f"}[s.withoutExtension])
 	case sql == "show transaction_read_only":
 		s.row(25, map[bool]string{true: "on", false: "off"}[isStandby])
 	case strings.Contains(sql, "pg_is_in_recovery"):

@@ -14,7 +14,7 @@ import (
 
 const (
 	answerTime    = 300 * time.Millisecond
-	longestAnswer = 4096
+	longestAnswer = 65536
 )
 
 // A node is an entry in the list of hosts.
@@ -36,8 +36,8 @@ type answer struct {
 
 func address(ip string, port uint16) string { return net.JoinHostPort(ip, strconv.Itoa(int(port))) }
 
-// ask returns nil without an answer. It does without net/http, which would obey HTTP_PROXY and keep connections.
-func ask(ctx context.Context, dial pgconn.DialFunc, n node, ip string) *answer {
+// get does without net/http, which would obey HTTP_PROXY and keep connections.
+func get(ctx context.Context, dial pgconn.DialFunc, n node, ip, path string) []byte {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	conn, err := dial(ctx, "tcp", address(ip, n.httpPort))
@@ -46,8 +46,20 @@ func ask(ctx context.Context, dial pgconn.DialFunc, n node, ip string) *answer {
 	}
 	// The connections of some tunnels have no deadlines.
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
-	_, _ = io.WriteString(conn, "GET /primary HTTP/1.0\r\n\r\n")
+	_, _ = io.WriteString(conn, "GET "+path+" HTTP/1.0\r\n\r\n")
 	text, _ := io.ReadAll(io.LimitReader(conn, longestAnswer))
+	return text
+}
+
+// runningNodes counts the primary and its streaming standbys. Without an answer, that is 0.
+func runningNodes(ctx context.Context, dial pgconn.DialFunc, primary *answer) int {
+	text := get(ctx, dial, primary.node, primary.ip, "/cluster")
+	return bytes.Count(text, []byte(`"state": "primary"`)) + bytes.Count(text, []byte(`"state": "streaming"`))
+}
+
+// ask returns nil without an answer.
+func ask(ctx context.Context, dial pgconn.DialFunc, n node, ip string) *answer {
+	text := get(ctx, dial, n, ip, "/primary")
 	head, body, _ := bytes.Cut(text, []byte("\r\n\r\n"))
 	_, status, _ := bytes.Cut(head, []byte(" "))
 	switch {

@@ -23,9 +23,10 @@ import (
 
 const (
 	loginKey   = "pgreplica.login"
-	notNoticed = "pg_replica: the loss of the primary's host will not be noticed: "
+	notNoticed = "pg_replica: a new primary will not be noticed at once: "
 	whoIsThere = "SELECT (extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000000)::pg_catalog.int8, " +
 		"pg_catalog.current_setting('pg_replica.http_listen', true)"
+	usualHTTPPort = 8008
 )
 
 var (
@@ -41,7 +42,9 @@ func warnOnce(message string) {
 
 // A follower has the library's own parameters, and prepares the logins of one pool.
 type follower struct {
+	// Empty unless the application has given them.
 	httpPorts      []uint16
+	timeouts       timeouts
 	resolveTimeout time.Duration
 	// The clusters behind a DialFunc or LookupFunc of the application, where an address may mean any server.
 	private clusters
@@ -49,7 +52,7 @@ type follower struct {
 
 // newFollower takes its parameters out of config, which would send them to the server.
 func newFollower(config *pgx.ConnConfig) (*follower, error) {
-	ports := cmp.Or(config.RuntimeParams["http_port"], "8008")
+	ports := config.RuntimeParams["http_port"]
 	timeout := cmp.Or(config.RuntimeParams["resolve_timeout"], "30")
 	delete(config.RuntimeParams, "http_port")
 	delete(config.RuntimeParams, "resolve_timeout")
@@ -58,6 +61,9 @@ func newFollower(config *pgx.ConnConfig) (*follower, error) {
 		return nil, fmt.Errorf("resolve_timeout must be a positive number of seconds, not %q", timeout)
 	}
 	f := &follower{resolveTimeout: time.Duration(seconds) * time.Second}
+	if f.timeouts, err = takeTimeouts(config.RuntimeParams); err != nil || ports == "" {
+		return f, err
+	}
 	for each := range strings.SplitSeq(ports, ",") {
 		port, err := strconv.ParseUint(strings.TrimSpace(each), 10, 16)
 		if err != nil || port == 0 {
@@ -88,31 +94,46 @@ func asksFor(config *pgconn.Config, checks ...pgconn.ValidateConnectFunc) bool {
 // isSame compares the code of two functions, and so not the receivers of methods.
 func isSame(f, g any) bool { return reflect.ValueOf(f).Pointer() == reflect.ValueOf(g).Pointer() }
 
-// clusterFor returns nil where pgx is to connect as it does without this library.
-func (f *follower) clusterFor(config *pgconn.Config) (*cluster, error) {
-	var nodes []node
+func nodesOf(config *pgconn.Config) (nodes []node) {
 	for _, each := range attemptsOf(config) {
 		nodes = append(nodes, node{host: each.Host, port: each.Port})
 	}
-	nodes = slices.Compact(nodes) // With sslmode=prefer, each host has two attempts.
+	return slices.Compact(nodes) // With sslmode=prefer, each host has two attempts.
+}
+
+func isForReaders(config *pgconn.Config) bool {
+	return asksFor(config, pgconn.ValidateConnectTargetSessionAttrsReadOnly, pgconn.ValidateConnectTargetSessionAttrsStandby,
+		pgconn.ValidateConnectTargetSessionAttrsPreferStandby)
+}
+
+func (f *follower) clusterAt(config *pgconn.Config, httpPorts ...uint16) *cluster {
+	nodes := nodesOf(config)
+	for i := range nodes {
+		nodes[i].httpPort = httpPorts[i%len(httpPorts)]
+	}
+	if isSame(config.DialFunc, new(net.Dialer).DialContext) && isSame(config.LookupFunc, new(net.Resolver).LookupHost) {
+		return shared.of(nodes, config)
+	}
+	return f.private.of(nodes, config)
+}
+
+// clusterFor returns nil where pgx is to try the hosts as it does without this library.
+func (f *follower) clusterFor(config *pgconn.Config) (*cluster, error) {
+	nodes := nodesOf(config)
 	switch {
 	case len(nodes) == 1: // A proxy or a virtual address follows the primary.
-	case asksFor(config, pgconn.ValidateConnectTargetSessionAttrsReadOnly, pgconn.ValidateConnectTargetSessionAttrsStandby,
-		pgconn.ValidateConnectTargetSessionAttrsPreferStandby):
+	case isForReaders(config):
 	case !asksFor(config, pgconn.ValidateConnectTargetSessionAttrsReadWrite, pgconn.ValidateConnectTargetSessionAttrsPrimary):
 		warnOnce(notNoticed + "the connection string lacks target_session_attrs=read-write, or ValidateConnect is replaced")
 	case slices.ContainsFunc(nodes, func(n node) bool { return strings.HasPrefix(n.host, "/") }):
 		warnOnce(notNoticed + "the list of hosts has a Unix socket")
+	case len(f.httpPorts) == 0:
+		usual := f.clusterAt(config, usualHTTPPort)
+		return cmp.Or(usual.moved.Load(), usual), nil
 	case len(f.httpPorts) != 1 && len(f.httpPorts) != len(nodes):
 		return nil, fmt.Errorf("http_port has %d ports for %d hosts", len(f.httpPorts), len(nodes))
 	default:
-		for i := range nodes {
-			nodes[i].httpPort = f.httpPorts[i%len(f.httpPorts)]
-		}
-		if isSame(config.DialFunc, new(net.Dialer).DialContext) && isSame(config.LookupFunc, new(net.Resolver).LookupHost) {
-			return shared.of(nodes, config), nil
-		}
-		return f.private.of(nodes, config), nil
+		return f.clusterAt(config, f.httpPorts...), nil
 	}
 	return nil, nil
 }
@@ -124,6 +145,8 @@ type login struct {
 	given *pgx.ConnConfig
 
 	cluster *cluster
+	// The DialFunc of that configuration, with the TCP timeouts.
+	dialer pgconn.DialFunc
 	finding
 	// The socket of the attempt that is under way, and that of the session once there is one.
 	dialed, watched atomic.Pointer[socket]
@@ -142,12 +165,15 @@ func (l *login) isReplaced() bool {
 // pgx still checks target_session_attrs.
 func (f *follower) prepare(ctx context.Context, config *pgx.ConnConfig) (err error) {
 	given := *config
-	l := &login{follower: f, given: &given}
+	l := &login{follower: f, given: &given, dialer: f.timeouts.around(given.DialFunc)}
 	if l.cluster, err = f.clusterFor(&config.Config); err != nil {
 		return err
 	}
 	config.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
 		conn.CustomData()[loginKey] = l
+		if err := checkExtension(ctx, conn, &given.Config); err != nil {
+			return err
+		}
 		if given.AfterConnect == nil {
 			return nil
 		}
@@ -157,22 +183,62 @@ func (f *follower) prepare(ctx context.Context, config *pgx.ConnConfig) (err err
 		return given.BuildFrontend(&reader{Reader: r}, w)
 	}
 	if l.cluster == nil {
+		if len(f.timeouts) > 0 || len(nodesOf(&given.Config)) > 1 {
+			config.DialFunc = l.dialer
+		}
 		return nil
 	}
-	config.DialFunc, config.ValidateConnect = l.dial, l.validate
-	if l.finding = l.cluster.find(ctx); l.primary != nil {
-		var first, later []*pgconn.FallbackConfig
-		for _, each := range attemptsOf(&config.Config) {
-			if each.Host == l.primary.node.host && each.Port == l.primary.node.port {
-				first = append(first, each)
-			} else {
-				later = append(later, each)
-			}
-		}
-		config.Host, config.Port, config.TLSConfig = first[0].Host, first[0].Port, first[0].TLSConfig
-		config.Fallbacks = append(first[1:], later...)
-	}
+	config.DialFunc, config.LookupFunc, config.ValidateConnect = l.dial, l.lookup, l.validate
+	l.finding = l.cluster.find(ctx, config.ConnectTimeout)
+	attempts := attemptsOf(&config.Config)
+	slices.SortStableFunc(attempts, func(a, b *pgconn.FallbackConfig) int { return l.rank(a) - l.rank(b) })
+	attempts = slices.DeleteFunc(attempts, func(a *pgconn.FallbackConfig) bool { return l.isGone && l.rank(a) > 0 })
+	config.Host, config.Port, config.TLSConfig = attempts[0].Host, attempts[0].Port, attempts[0].TLSConfig
+	config.Fallbacks = attempts[1:]
 	return nil
+}
+
+// rank puts the primary first, and a former one that is silent last.
+func (l *login) rank(attempt *pgconn.FallbackConfig) int {
+	is := func(a *answer) bool { return a != nil && a.node.host == attempt.Host && a.node.port == attempt.Port }
+	switch {
+	case is(l.primary):
+		return -2
+	case slices.ContainsFunc(l.others, func(a *answer) bool { return is(a) && a.isPrimary }):
+		return -1
+	case is(l.former):
+		return 1
+	}
+	return 0
+}
+
+// pgx looks up all names before it tries the first, and nobody may answer for that of a lost host.
+func (l *login) lookup(ctx context.Context, host string) ([]string, error) {
+	n := l.cluster.names[host]
+	if n == nil || l.watched.Load() != nil || net.ParseIP(host) != nil {
+		return l.given.LookupFunc(ctx, host)
+	}
+	if l.primary == nil {
+		former := n.get(ctx, 0)
+		if len(former) == 0 {
+			return l.given.LookupFunc(ctx, host)
+		}
+		ctx, cancel := context.WithTimeout(ctx, answerTime)
+		defer cancel()
+		if found, err := l.given.LookupFunc(ctx, host); err == nil || ctx.Err() == nil {
+			return found, err
+		}
+		return former, nil
+	}
+	patience := answerTime
+	if l.isTrusted {
+		patience = 0
+	}
+	found := n.get(ctx, patience)
+	if _, _, isFresh := n.state(); !isFresh && host != l.primary.node.host {
+		return nil, fmt.Errorf("%s has no known address", host)
+	}
+	return found, nil
 }
 
 // A socket tells when pgx closes it.
@@ -199,7 +265,7 @@ func (l *login) dial(ctx context.Context, network, address string) (net.Conn, er
 	if own != nil && !own.closed.Load() && address == own.RemoteAddr().String() {
 		return l.dialForCancel(ctx, network, address, own.replaced)
 	}
-	conn, err := l.given.DialFunc(ctx, network, address)
+	conn, err := l.dialer(ctx, network, address)
 	if err != nil || own != nil {
 		return conn, err
 	}
@@ -216,7 +282,7 @@ func (l *login) dialForCancel(ctx context.Context, network, address string, repl
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(replaced, cancel)()
-	conn, err := l.given.DialFunc(ctx, network, address)
+	conn, err := l.dialer(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
@@ -230,7 +296,7 @@ func (l *login) validate(ctx context.Context, conn *pgconn.PgConn) error {
 		return err
 	}
 	sock, s := l.dialed.Load(), &session{}
-	if l.isAtTrustedPrimary(sock.address) {
+	if l.isAtTrustedPrimary(ctx, sock.address) {
 		s.own = l.primary
 	} else if err := l.prove(ctx, conn, s); err != nil {
 		return err
@@ -245,23 +311,19 @@ func (l *login) validate(ctx context.Context, conn *pgconn.PgConn) error {
 		}
 		_ = sock.Conn.Close()
 	}
-	s.probe = func() {
-		// With Linux's highest count, a break of the network takes longer to end the connection than by default.
-		if tcp, ok := sock.Conn.(*net.TCPConn); ok {
-			_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: -1, Count: 127})
-		}
-	}
 	l.watched.Store(sock)
 	l.cluster.watch(s)
 	return nil
 }
 
-func (l *login) isAtTrustedPrimary(dialed string) bool {
+func (l *login) isAtTrustedPrimary(ctx context.Context, dialed string) bool {
 	c := l.cluster
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	return l.primary != nil && l.primary.ClusterID == c.id &&
-		slices.ContainsFunc(c.ips[l.primary.node], func(ip string) bool { return address(ip, l.primary.node.port) == dialed })
+		slices.ContainsFunc(c.names[l.primary.node.host].ips(ctx, 0), func(ip string) bool {
+			return address(ip, l.primary.node.port) == dialed
+		})
 }
 
 // Another cluster on the same hosts may own the HTTP port. The start time tells the session's own server.
@@ -278,7 +340,7 @@ func (l *login) prove(ctx context.Context, conn *pgconn.PgConn, s *session) erro
 	var others []*answer
 	if l.primary != nil && s.isConfirmedBy(l.primary) {
 		s.own = l.primary
-	} else if l.heard {
+	} else if l.move(httpListen) || l.heard {
 		s.own, others = l.cluster.search(ctx, s.isConfirmedBy)
 	}
 	c := l.cluster
@@ -290,10 +352,23 @@ func (l *login) prove(ctx context.Context, conn *pgconn.PgConn, s *session) erro
 		c.unusable = true
 	}
 	c.mutex.Unlock()
-	if isNews {
+	if isNews && err != nil {
+		warnOnce(notNoticed + "the session cannot tell its server: " + err.Error())
+	} else if isNews {
 		warnOnce(notNoticed + whatIsMissing(c.nodes[0].httpPort, httpListen, others))
 	}
 	return nil
+}
+
+// move takes the HTTP port that the server names, unless the application has named one, or the present one works.
+func (l *login) move(httpListen string) bool {
+	port, err := strconv.ParseUint(strings.TrimSpace(httpListen[strings.LastIndex(httpListen, ":")+1:]), 10, 16)
+	if err != nil || len(l.follower.httpPorts) > 0 || l.isTrusted || uint16(port) == l.cluster.nodes[0].httpPort {
+		return false
+	}
+	l.cluster = l.follower.clusterAt(&l.given.Config, uint16(port))
+	l.follower.clusterAt(&l.given.Config, usualHTTPPort).moved.Store(l.cluster)
+	return true
 }
 
 func whatIsMissing(port uint16, httpListen string, answers []*answer) string {

@@ -2,8 +2,9 @@
 // its connection.
 //
 // Its functions take the place of those of pgx, pgxpool and database/sql. They ask the nodes' HTTP port for the
-// primary, and close the connections to a primary once a later one accepts writes. A connection string may have two more
-// parameters: http_port (8008), and resolve_timeout (30 seconds). Warnings go to the default logger of log/slog.
+// primary, and close the connections to a primary once a later one accepts writes. Connections have the TCP timeouts of the
+// manual's string for libpq. A connection string may have libpq's parameters for these, http_port, and resolve_timeout
+// (30 seconds). Warnings go to the default logger of log/slog.
 package pgreplica
 
 import (
