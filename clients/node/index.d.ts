@@ -6,7 +6,7 @@ export interface PoolConfig extends pg.PoolConfig {
      * with the code 40001 if the transaction was not committed, or with 08007 if that is not known.
      */
     resolveCommits?: boolean;
-    /** For how long the pool asks. The default is 30 s. */
+    /** For how long the pool asks. The default is `resolve_timeout` of the string, in seconds, or 30 s. */
     resolveTimeoutMillis?: number;
 }
 

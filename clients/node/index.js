@@ -1,31 +1,57 @@
 import pg from 'pg';
 import { Resolver } from './commits.js';
-import { findPrimary, ignore, Probe, setPassword } from './probe.js';
+import { abandon, ignore } from './login.js';
+import { findPrimary, logInToPrimary, Probe } from './probe.js';
+import { SURVEY_MILLIS, survey } from './survey.js';
 import { watch } from './watch.js';
+
+/** @import { Server } from './login.js' */
 
 const READ_ONLY = '25006';
 
 /**
  * Splits a connection string that names several servers into one configuration for each.
  * @param {pg.PoolConfig} config
- * @returns {pg.ClientConfig[]}
+ * @returns {Server[]}
  */
 function servers(config) {
-    const [, before, hosts, after] =
-        /^(postgres(?:ql)?:\/\/(?:[^/?]*@)?)([^/?]+)(.*)$/.exec(config.connectionString ?? '') ?? [];
-    if (!hosts) throw new TypeError('connectionString must look like postgresql://db1,db2,db3/app');
-    return hosts.split(',').map((server) => {
-        const url = new URL(before + server + after);
-        if (!['read-write', 'primary'].includes(url.searchParams.get('target_session_attrs') ?? 'primary')) {
-            throw new TypeError('this pool connects to the primary: target_session_attrs must be read-write');
-        }
-        const connectionTimeoutMillis =
-            config.connectionTimeoutMillis || 1000 * (Number(url.searchParams.get('connect_timeout')) || 2);
+    const [, before, listed, after] =
+        /^(postgres(?:ql)?:\/\/(?:[^/?]*@)?)([^/?]*)(.*)$/.exec(config.connectionString ?? '') ?? [];
+    const query = new URLSearchParams(after?.replace(/^[^?]*/, ''));
+    if (!listed && !query.get('host')) {
+        throw new TypeError('connectionString must look like postgresql://db1,db2,db3/app');
+    }
+    if (!['read-write', 'primary'].includes(query.get('target_session_attrs') ?? 'primary')) {
+        throw new TypeError('this pool connects to the primary: target_session_attrs must be read-write');
+    }
+    const ports = query.get('port')?.split(',') ?? [];
+    const prefersTls =
+        (config.ssl ?? process.env.PGSSLMODE) === undefined &&
+        !pg.defaults.ssl &&
+        ![...query.keys()].some((name) => name.startsWith('ssl'));
+    const hosts = String(listed || query.get('host')).split(',');
+    if (ports.length > 1 && ports.length !== hosts.length) {
+        throw new TypeError(`connectionString has ${ports.length} ports for ${hosts.length} hosts`);
+    }
+    return hosts.map((entry, i) => {
+        const url = new URL(before + (listed ? entry.trim() : 'host') + after);
         // pg would take the brackets of an IPv6 address for a part of the name.
-        url.searchParams.set('host', decodeURIComponent(url.hostname.replace(/^\[|]$/g, '')));
+        const host = (listed ? decodeURIComponent(url.hostname.replace(/^\[|]$/g, '')) : entry).trim();
+        url.searchParams.set('host', host);
+        if (ports.length > 1) url.searchParams.set('port', ports[i].trim() || '5432');
         // In pg the string wins over these options also where it has no user, as that of pg_replica.url().
         if (config.user) url.searchParams.set('user', config.user);
-        return { ...config, connectionString: url.href, connectionTimeoutMillis };
+        return {
+            keepAlive: query.get('keepalives') !== '0',
+            keepAliveInitialDelayMillis: 1000 * (Number(query.get('keepalives_idle')) || 2),
+            ...config,
+            connectionString: url.href,
+            connectionTimeoutMillis:
+                config.connectionTimeoutMillis || 1000 * (Number(query.get('connect_timeout')) || 2),
+            host,
+            port: Number(url.searchParams.get('port') || url.port || process.env.PGPORT || pg.defaults.port),
+            prefersTls,
+        };
     });
 }
 
@@ -49,16 +75,26 @@ export class Pool extends pg.Pool {
         let search;
         /** @type {(password: pg.ClientConfig['password']) => ReturnType<typeof findPrimary>} */
         const find = (password) => (search ??= findPrimary(all, password).finally(() => (search = undefined)));
-        const logIn = async () => new Probe((await find(this.options.password)).server, this.options.password);
-        const resolver = config.resolveCommits ? new Resolver(logIn, config.resolveTimeoutMillis) : undefined;
-        /** @type {Map<pg.ClientConfig, import('./watch.js').Clients>} For each server that has connections. */
+        const logIn = async () => new Probe(await find(this.options.password), this.options.password);
+        const seconds = new URL(String(all[0].connectionString)).searchParams.get('resolve_timeout');
+        const patience = config.resolveTimeoutMillis ?? (seconds === null ? undefined : 1000 * Number(seconds));
+        const resolver = config.resolveCommits ? new Resolver(logIn, patience) : undefined;
+        /** @type {Map<Server, import('./watch.js').Clients>} For each server that has connections. */
         const open = new Map();
+        let latest = all[0];
+        let surveyedAt = -Infinity;
 
-        /** @type {(client: pg.Client, server: pg.ClientConfig, startTime: string) => void} */
+        /** @type {(client: pg.Client, server: Server, startTime: string) => void} */
         const track = (client, server, startTime) => {
+            const password = () => this.options.password;
             const clients = (open.get(server) ?? new Map()).set(client, startTime);
-            if (!open.has(server)) watch(clients, server, all, () => this.options.password);
+            if (!open.has(server)) watch(clients, server, all, password, (successor) => (latest = successor));
             open.set(server, clients);
+            latest = server;
+            if (performance.now() - surveyedAt > SURVEY_MILLIS) {
+                surveyedAt = performance.now();
+                survey(all, server, () => new Probe(server, password())).catch(ignore);
+            }
             client.once('end', () => {
                 clients.delete(client);
                 if (clients.size === 0) open.delete(server);
@@ -73,24 +109,27 @@ export class Pool extends pg.Pool {
             constructor(options) {
                 super(all[0]);
                 this.#password = Object(options).password;
-                setPassword(this, this.#password);
                 // An 'error' event without a listener ends the process. The next statement reports the loss.
                 this.on('error', ignore);
             }
 
             /** @type {(callback?: (error: any, client?: any) => void) => any} */
             connect(callback) {
-                const connected = find(this.#password).then(async ({ server, address, startTime }) => {
-                    Object.assign(this, address);
-                    Object.assign(Object(this).connectionParameters, address);
-                    track(this, server, startTime);
-                    await super.connect();
-                    await resolver?.attach(this).catch((error) => {
-                        this.end();
+                const order = [latest, ...all.filter((server) => server !== latest)];
+                const connected = logInToPrimary(this, order, this.#password, () => find(this.#password)).then(
+                    async ({ server, startTime }) => {
+                        track(this, server, startTime);
+                        await resolver?.attach(this).catch((error) => {
+                            this.end();
+                            throw error;
+                        });
+                        return this;
+                    },
+                    (error) => {
+                        abandon(this);
                         throw error;
-                    });
-                    return this;
-                });
+                    },
+                );
                 return callback ? connected.then(() => callback(null, this), callback) : connected;
             }
         }

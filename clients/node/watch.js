@@ -1,14 +1,21 @@
 import { setTimeout } from 'node:timers/promises';
-import { findPrimary, ignore, POLL_MILLIS, Probe } from './probe.js';
+import { ignore } from './login.js';
+import { findPrimary, POLL_MILLIS, Probe } from './probe.js';
+import { warnOf } from './survey.js';
 
 /** @import pg from 'pg' */
+/** @import { Server } from './login.js' */
 /** @typedef {Map<pg.Client, string>} Clients The open connections to one server, each with that server's start time. */
 
 const PATIENCE_MILLIS = 400;
 const DISPUTE_MILLIS = 800;
+/** For a server that is not likely to become the successor, and for one that may be back at any moment. */
 const MAX_BACKOFF_MILLIS = 10_000;
-/** A probe's session is kept for so long, so that a series of slow statements costs one login. */
+const SHORT_BACKOFF_MILLIS = 1000;
+/** A probe's session on a standby is kept for so long, so that a series of slow statements costs one login. */
 const KEEP_MILLIS = 30_000;
+/** Meanwhile the role is asked so often, because a session on the primary would take a place of the application. */
+const ROLE_MILLIS = 500;
 /** A listener waits all the time, so the other servers are asked less often for it than for a statement. */
 const LISTENER_POLL_MILLIS = 1000;
 
@@ -52,33 +59,37 @@ function waitingSince(clients, waitOf) {
  * Closes the connections to a server that was replaced while a statement or a listener waits for it. Node.js cannot set
  * a TCP timeout, so a statement would wait a quarter of an hour for a lost host. Ends with the last connection.
  * @param {Clients} clients
- * @param {pg.ClientConfig} server
- * @param {pg.ClientConfig[]} all
+ * @param {Server} server
+ * @param {Server[]} all
  * @param {() => pg.ClientConfig['password']} password
+ * @param {(successor: Server) => void} onReplaced
  * @returns {void}
  */
-export function watch(clients, server, all, password) {
+export function watch(clients, server, all, password, onReplaced) {
     const takesWrites = () =>
         Promise.race([
             findPrimary([server], password()).catch(ignore),
             setTimeout(DISPUTE_MILLIS, null, { ref: false }),
         ]);
     for (const other of all) {
-        if (other !== server) watchSuccessor(clients, () => new Probe(other, password()), takesWrites);
+        if (other !== server) watchSuccessor(clients, other, password, takesWrites, onReplaced);
     }
 }
 
 /**
  * Asks one other server for its role while a statement or a listener waits.
  * @param {Clients} clients
- * @param {() => Probe} logIn To that other server.
+ * @param {Server} other
+ * @param {() => pg.ClientConfig['password']} password
  * @param {() => Promise<unknown>} ownTakesWrites Asks the server of the clients.
+ * @param {(successor: Server) => void} onReplaced
  * @returns {Promise<void>}
  */
-async function watchSuccessor(clients, logIn, ownTakesWrites) {
+async function watchSuccessor(clients, other, password, ownTakesWrites, onReplaced) {
     /** @type {Probe | undefined} */
     let probe;
     let askedAt = 0;
+    let keptAt = 0;
     let readOnlyAt = 0;
     let backoff = 0;
     const logOut = () => {
@@ -89,29 +100,42 @@ async function watchSuccessor(clients, logIn, ownTakesWrites) {
         const now = performance.now();
         const since = waitingSince(clients, now - askedAt < LISTENER_POLL_MILLIS ? requestOf : requestOrListenerOf);
         if (now - askedAt > KEEP_MILLIS) logOut();
-        if (now - since < PATIENCE_MILLIS || now - askedAt < backoff) continue;
+        if (now - since < PATIENCE_MILLIS || now - askedAt < backoff) {
+            if (!probe || now - Math.max(askedAt, keptAt) < ROLE_MILLIS) continue;
+            keptAt = now;
+            if (await probe.ask().catch(() => true)) logOut();
+            continue;
+        }
         askedAt = now;
         // A connection that is made after the question may be to a server that is the primary again.
         const before = [...clients];
         try {
-            probe ??= logIn();
+            probe ??= new Probe(other, password());
             Object(probe.client).unref();
+            await probe.connected;
+            Object(probe.client).unref(); // Without TLS, that is a second socket.
             const primary = await probe.ask();
             backoff = 0;
-            if (!primary) readOnlyAt = now;
-            const replaced = before.filter(([, startTime]) => primary && startTime !== primary);
-            if (replaced.length === 0) continue;
+            if (!primary) {
+                readOnlyAt = now;
+                continue;
+            }
+            logOut();
+            const replaced = before.filter(([, startTime]) => startTime !== primary);
             // Unless its promotion was seen during a statement, the other server may not belong to this cluster.
-            if (readOnlyAt < waitingSince(clients, requestOf) && (await ownTakesWrites())) {
+            if (replaced.length === 0 || (readOnlyAt < waitingSince(clients, requestOf) && (await ownTakesWrites()))) {
                 backoff = MAX_BACKOFF_MILLIS;
                 continue;
             }
+            onReplaced(other);
             for (const [client] of replaced) {
                 client.connection.stream.destroy(new Error('another server is the primary now'));
             }
-        } catch {
+        } catch (error) {
             logOut();
-            backoff = Math.min(2 * backoff + POLL_MILLIS, MAX_BACKOFF_MILLIS);
+            const isRefused = /^28/.test(Object(error).code);
+            if (isRefused) warnOf([other], (list) => `${list} refuses the login: ${Object(error).message}`);
+            backoff = Math.min(2 * backoff + POLL_MILLIS, isRefused ? MAX_BACKOFF_MILLIS : SHORT_BACKOFF_MILLIS);
         }
     }
     logOut();

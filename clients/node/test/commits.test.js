@@ -36,7 +36,7 @@ async function transaction(t, config, database = 'app') {
     });
     await once(server.listen(0, '127.0.0.1'), 'listening');
     const connectionString = url.replace(/@.*/, `@127.0.0.1:${Object(server.address()).port}/${database}`);
-    const pool = new Pool({ connectionString, resolveCommits: true, ...config });
+    const pool = new Pool({ connectionString, resolveCommits: true, ssl: false, ...config });
     const client = await pool.connect();
     t.after(() => {
         client.release(true);

@@ -1,5 +1,6 @@
 // CLUSTER_URL names the servers of a running cluster, with a user and a password. ./dev clients starts one.
 import assert from 'node:assert/strict';
+import dns from 'node:dns';
 import { EventEmitter, once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import net from 'node:net';
@@ -10,6 +11,8 @@ import { Pool } from 'pg-replica-pool';
 const [, before, list, after] = /^(.*@)([^/]+)(.*)$/.exec(process.env.CLUSTER_URL ?? '') ?? [];
 assert(list, 'CLUSTER_URL must name a cluster');
 const hosts = list.split(',');
+/** For relays that read what they pass on. */
+const CLEAR = { ssl: false };
 
 /**
  * A pool that ends with the test.
@@ -122,15 +125,15 @@ test('ends a loop over a query stream whose connection is lost', { timeout: 60_0
     }, /another server/);
 });
 
-test('sends TCP keepalives only if it is told to', async (t) => {
-    for (const config of [{}, { keepAlive: true, keepAliveInitialDelayMillis: 10_000 }]) {
+test('sends TCP keepalives unless it is told not to', async (t) => {
+    for (const config of [{}, { keepAlive: false }]) {
         const client = await poolOf(t, hosts, config).connect();
         const port = Object(client.connection.stream).localPort.toString(16).toUpperCase().padStart(4, '0');
         // The sixth column of an established socket is its timer, and 02 is that for keepalives.
         const timed = new RegExp(`^ *\\d+: \\w+:${port} \\S+ 01 \\S+ 02:`, 'm');
         const sends = timed.test(readFileSync('/proc/net/tcp', 'utf8'));
         client.release();
-        assert.equal(sends, config.keepAlive === true);
+        assert.equal(sends, config.keepAlive !== false);
     }
 });
 
@@ -155,7 +158,7 @@ test('keeps a listener if a listed standby is promoted outside of the cluster', 
             return far.write(query);
         });
     });
-    const listener = await poolOf(t, [`127.0.0.1:${own}`, `127.0.0.1:${other}`]).connect();
+    const listener = await poolOf(t, [`127.0.0.1:${own}`, `127.0.0.1:${other}`], CLEAR).connect();
     try {
         await session(listener);
         listener.on('notification', () => {});
@@ -189,19 +192,96 @@ test('lets a long statement finish, also if the list names its server twice', as
     await poolOf(t, [...hosts, ...hosts]).query('SELECT pg_sleep(6)');
 });
 
+/**
+ * Counts the logins at a server.
+ * @param {import('node:test').TestContext} t
+ * @param {string} server
+ */
+async function counted(t, server) {
+    const [host, port] = server.split(':');
+    const count = { logins: 0, relay: '' };
+    const relay = await listen(t, '127.0.0.1', (socket) => {
+        socket.once('data', () => count.logins++);
+        socket.pipe(net.connect(Number(port), host).on('error', () => {})).pipe(socket);
+    });
+    return Object.assign(count, { relay: `127.0.0.1:${relay}` });
+}
+
 test('logs in once to another server, however many statements are slow', async (t) => {
     const { server } = await session(poolOf(t, hosts));
-    const [host, port] = hosts.filter((other) => other !== server)[0].split(':');
-    let logins = 0;
-    const relay = await listen(t, '127.0.0.1', (socket) => {
-        logins++;
-        socket.pipe(net.connect(Number(port), host)).pipe(socket);
-    });
-    const pool = poolOf(t, [server, `127.0.0.1:${relay}`]);
+    const other = await counted(t, hosts.filter((each) => each !== server)[0]);
+    const pool = poolOf(t, [server, other.relay], CLEAR);
     const slow = () => Promise.all([1, 2, 3].map(() => pool.query('SELECT pg_sleep(3)')));
     await slow();
     await slow();
-    assert.equal(logins, 2, 'one to find the primary, and one to watch');
+    assert.equal(other.logins, 1);
+});
+
+test('logs in once for a connection', async (t) => {
+    const all = await Promise.all(hosts.map((host) => counted(t, host)));
+    const pool = poolOf(
+        t,
+        all.map(({ relay }) => relay),
+        { ...CLEAR, maxUses: 1 },
+    );
+    const logins = () => all.reduce((sum, each) => sum + each.logins, 0);
+    await session(pool);
+    const first = logins();
+    for (let i = 0; i < 20; i++) await session(pool);
+    // A server that is slow to answer, as on a busy machine, causes a search of three logins.
+    assert(logins() - first <= 20 + 2 * 3, `${logins() - first} logins`);
+});
+
+test('prefers TLS, as libpq does', async (t) => {
+    const asked = "SELECT ssl, current_setting('ssl') = 'on' AS offered FROM pg_stat_ssl WHERE pid = pg_backend_pid()";
+    const [{ ssl, offered }] = (await poolOf(t, hosts).query(asked)).rows;
+    assert.equal(ssl, offered);
+    assert.equal((await poolOf(t, hosts, CLEAR).query(asked)).rows[0].ssl, false);
+    const [host, port] = (await session(poolOf(t, hosts))).server.split(':');
+    const withoutTls = await listen(t, '127.0.0.1', (socket) =>
+        socket.once('data', (first) => {
+            if (first.length === 8) return socket.end('N');
+            const far = net.connect(Number(port), host);
+            far.write(first);
+            return socket.pipe(far).pipe(socket);
+        }),
+    );
+    await session(poolOf(t, [`127.0.0.1:${withoutTls}`]));
+    await assert.rejects(session(poolOf(t, [`127.0.0.1:${withoutTls}`], { ssl: true })), /does not support SSL/);
+});
+
+test('takes the hosts as parameters, and with blanks', async (t) => {
+    const [names, ports] = [0, 1].map((part) => hosts.map((host) => host.split(':')[part]).join(','));
+    await session(poolOf(t, [], { connectionString: `${before}${after}&host=${names}&port=${ports}` }));
+    await session(poolOf(t, [[...hosts].reverse().join(', ')]));
+});
+
+test('warns of a node that runs and cannot be reached, and of no other', { timeout: 60_000 }, async (t) => {
+    const { server } = await session(poolOf(t, hosts));
+    // Nobody listens on a port that a connection has for its own end.
+    const held = await Promise.all([1, 2].map(() => poolOf(t, hosts).connect()));
+    const [down, hidden] = held.map((client) => `127.0.0.1:${Object(client.connection.stream).localPort}`);
+    /** @type {string[]} */
+    const warnings = [];
+    process.on('warning', ({ message }) => warnings.push(message));
+    try {
+        await session(poolOf(t, [...hosts, down]));
+        await session(poolOf(t, [server, hidden]));
+        await poolOf(t, hosts).query('SELECT pg_sleep(5)');
+        while (!warnings.some((each) => each.includes(hidden))) await poolOf(t, hosts).query('SELECT pg_sleep(0.5)');
+        assert(!warnings.some((each) => each.includes(down)));
+    } finally {
+        for (const client of held) client.release();
+    }
+});
+
+test('warns of a name that has no address', async (t) => {
+    t.mock.method(dns, 'lookup', (/** @type {any[]} */ ...given) =>
+        given.at(-1)(Object.assign(new Error('no such name'), { syscall: 'getaddrinfo' })),
+    );
+    const warning = once(process, 'warning');
+    await session(poolOf(t, [...hosts, 'db33']));
+    assert.match((await warning)[0].message, /no address was ever found for "db33:5432"/);
 });
 
 test('refuses a string that it cannot follow', () => {
