@@ -40,7 +40,7 @@
     <dependency>
       <groupId>pgreplica</groupId>
       <artifactId>pg-replica-jdbc</artifactId>
-      <version>1.2.0</version>
+      <version>1.3.0</version>
       <scope>test</scope>
     </dependency>
     <dependency>

@@ -7,7 +7,7 @@
   <!-- No parent, so that JDK 11 can install this module by itself. Its tests are in cluster-tests. -->
   <groupId>pgreplica</groupId>
   <artifactId>pg-replica-jdbc</artifactId>
-  <version>1.2.0</version>
+  <version>1.3.0</version>
   <description>A socket factory for pgjdbc that closes the connections to a primary that was replaced.</description>
 
   <licenses>

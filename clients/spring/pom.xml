@@ -25,7 +25,7 @@
     <dependency>
       <groupId>pgreplica</groupId>
       <artifactId>pg-replica-jdbc</artifactId>
-      <version>1.2.0</version>
+      <version>1.3.0</version>
     </dependency>
   </dependencies>
 </project>

@@ -51,7 +51,7 @@ final class Answer {
     }
 
     /** A standby refuses SERIALIZABLE, which may be the user's default. */
-    private static ResultSet select(Statement statement, String columns) throws SQLException {
+    static ResultSet select(Statement statement, String columns) throws SQLException {
         statement.execute("BEGIN ISOLATION LEVEL READ COMMITTED; SELECT " + columns + "; COMMIT");
         statement.getMoreResults();
         var row = statement.getResultSet();

@@ -28,7 +28,7 @@ final class CommitQuestion {
         boolean listsNodes = properties.getProperty("PGHOST", "").contains(",");
         this.url = url + (url.contains("?") ? "&" : "?") + OPTIONS + (listsNodes ? "&targetServerType=primary" : "");
         this.login = login;
-        var seconds = properties.getProperty("resolveTimeout", "30").strip();
+        var seconds = properties.getProperty("resolveTimeout", properties.getProperty("resolve_timeout", "30")).strip();
         if (!seconds.matches("0*[1-9][0-9]{0,8}"))
             throw new SQLException("resolveTimeout must be a positive number of seconds, not " + seconds, "22023");
         patienceMillis = TimeUnit.SECONDS.toMillis(Long.parseLong(seconds));

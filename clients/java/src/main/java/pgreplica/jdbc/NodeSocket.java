@@ -22,15 +22,18 @@ class NodeSocket extends Socket {
         super.connect(address, Math.max(timeout, settings.connectTimeoutMillis()));
     }
 
-    /** A host that reboots and keeps its role has no successor. It answers a keepalive with a reset. */
+    /**
+     * These are the times of the manual's string for libpq. They end a wait for a result where the library sees no
+     * successor, as for a host that reboots and keeps its role.
+     */
     @Override
     public void setKeepAlive(boolean byUser) throws SocketException {
         super.setKeepAlive(true);
         if (byUser) return;
         try {
-            setOption(ExtendedSocketOptions.TCP_KEEPCOUNT, 90);
-            setOption(ExtendedSocketOptions.TCP_KEEPINTERVAL, 10);
-            setOption(ExtendedSocketOptions.TCP_KEEPIDLE, 10);
+            setOption(ExtendedSocketOptions.TCP_KEEPCOUNT, 4);
+            setOption(ExtendedSocketOptions.TCP_KEEPINTERVAL, 1);
+            setOption(ExtendedSocketOptions.TCP_KEEPIDLE, 2);
         } catch (IOException | UnsupportedOperationException | NoClassDefFoundError failure) {
             // A runtime that jlink has made may lack the module jdk.net.
             FollowPrimary.LOG.log(Level.FINE, "keepalives keep the system's timing", failure);

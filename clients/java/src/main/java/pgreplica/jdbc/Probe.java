@@ -3,14 +3,21 @@ package pgreplica.jdbc;
 import java.sql.SQLException;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.logging.Level;
 
 /** Asks one node for its role. Each node has its own thread and session, so that a silent one delays no other. */
 final class Probe {
     private static final long INTERVAL_MILLIS = 200;
+    /** For a node that refuses the login, and for one that may be back at any moment. */
     private static final long MAX_BACKOFF_MILLIS = 10_000;
-    /** The session is kept for so long, so that a series of slow statements costs one login. */
+    private static final long SHORT_BACKOFF_MILLIS = 1000;
+    /** The session on a standby is kept for so long, so that a series of slow statements costs one login. */
     private static final long KEEP_MILLIS = 30_000;
+    /** Meanwhile the role is asked so often, because a session on the primary would take a place of the application. */
+    private static final long ROLE_MILLIS = 300;
+    /** So each answer of a primary costs a login. After so many that led to nothing, it is asked less often. */
+    private static final int QUICK_CLAIMS = 8;
 
     final String node;
     private final Semaphore requests = new Semaphore(0);
@@ -20,6 +27,7 @@ final class Probe {
     private volatile Answer answer;
     private volatile long inRecoveryAt;
     private volatile String failureState = "";
+    private final AtomicInteger claims = new AtomicInteger();
     private long requestedAt;
     private long backoffMillis;
 
@@ -49,6 +57,11 @@ final class Probe {
     /** Whether the node runs, but refused the last login for lack of resources or rights. */
     boolean isRefused() {
         return failureState.startsWith("53") || failureState.startsWith("28");
+    }
+
+    /** The node's claim to be the primary has ended a wait. */
+    void noteSuccess() {
+        claims.set(0);
     }
 
     boolean isUnused() {
@@ -82,11 +95,19 @@ final class Probe {
                 if (answer.inRecovery) inRecoveryAt = answer.askedAt;
                 failureState = "";
                 backoffMillis = 0;
-            } while (pauseUntilRequest(INTERVAL_MILLIS));
+            } while (answer.inRecovery && pauseInSession());
+            backoffMillis = claims.incrementAndGet() > QUICK_CLAIMS ? SHORT_BACKOFF_MILLIS : INTERVAL_MILLIS;
         } catch (SQLException failure) {
-            backoffMillis = Math.min(2 * Math.max(backoffMillis, INTERVAL_MILLIS), MAX_BACKOFF_MILLIS);
             noteFailure(failure);
+            backoffMillis = Math.min(2 * Math.max(backoffMillis, INTERVAL_MILLIS),
+                    failureState.startsWith("28") ? MAX_BACKOFF_MILLIS : SHORT_BACKOFF_MILLIS);
         }
+    }
+
+    private boolean pauseInSession() throws InterruptedException {
+        if (closed) return false;
+        TimeUnit.MILLISECONDS.sleep(INTERVAL_MILLIS);
+        return requests.tryAcquire(ROLE_MILLIS, TimeUnit.MILLISECONDS) || !closed;
     }
 
     /** Returns false after close(), whose interrupt an authentication plugin may have swallowed. */

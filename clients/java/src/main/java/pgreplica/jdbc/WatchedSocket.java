@@ -132,6 +132,7 @@ final class WatchedSocket extends NodeSocket {
     private void noteFirstAnswer() {
         answered = true;
         Successors.forget(node);
+        Survey.startIfDue(settings, node);
     }
 
     /** The driver does not close a socket after every failure, so the watcher lets go of it here. */

@@ -108,6 +108,7 @@ final class Watcher {
             boolean promotedMeanwhile = anyWaitsSince(waiting, probe.inRecoveryAt());
             if (!promotedMeanwhile && isSameServer(claim, node, open)) continue;
             if (promotedMeanwhile || other.equals(Successors.of(node)) || isUndisputed(claim, ask(node, settings))) {
+                probe.noteSuccess();
                 abort(node, other, claim.askedAt);
                 return;
             }

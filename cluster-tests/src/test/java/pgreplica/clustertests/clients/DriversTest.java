@@ -49,6 +49,9 @@ class DriversTest {
         assertThat(Files.readAllLines(CLIENTS.resolve("spring/pom.xml")).stream().map(String::strip))
                 .containsSequence(Recipe.blocksIn("clients.md", "JDBC").get(1))
                 .containsSequence(Recipe.blocksIn("clients.md", "JDBC").get(2));
+        for (var block : Recipe.blocksIn("clients.md", "JDBC"))
+            assertThat(Files.readAllLines(CLIENTS.resolve("java/README.md")).stream().map(String::strip))
+                    .containsSequence(block);
     }
 
     /** The later builds run where the sources of pg_replica are not. */

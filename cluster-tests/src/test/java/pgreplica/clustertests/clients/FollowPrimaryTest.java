@@ -67,12 +67,12 @@ class FollowPrimaryTest {
     /** A host that reboots and stays the primary has no successor, so only a keepalive ends a wait for it. */
     @Test
     @Guards(P11)
-    void aWriterSendsKeepalivesThatOutlastANetworkBreak() throws Exception {
+    void aWriterSendsTheKeepalivesOfTheStringForLibpq() throws Exception {
         try (var socket = socketFor("primary")) {
             socket.setKeepAlive(false); // The driver's default.
             assertThat(socket.getKeepAlive()).isTrue();
-            assertThat(socket.getOption(ExtendedSocketOptions.TCP_KEEPIDLE)).isEqualTo(10);
-            assertThat(socket.getOption(ExtendedSocketOptions.TCP_KEEPCOUNT)).isEqualTo(90);
+            assertThat(socket.getOption(ExtendedSocketOptions.TCP_KEEPIDLE)).isEqualTo(2);
+            assertThat(socket.getOption(ExtendedSocketOptions.TCP_KEEPCOUNT)).isEqualTo(4);
         }
     }
 
@@ -222,6 +222,23 @@ class FollowPrimaryTest {
         }
     }
 
+    /** The connection stays open and idle, as in a pool. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void theLibraryLeavesAStandbyThatIsPromoted() throws Exception {
+        try (var cluster = steadyCluster(3)) {
+            var former = cluster.awaitPrimary();
+            var next = cluster.others(former).getFirst();
+            var probes = "select from pg_stat_activity where application_name = 'pg-replica-jdbc'";
+            query(connect(cluster, primaryFirst(cluster), FOLLOWING), "select pg_sleep(2)");
+            Await.condition("it asks the standby", LIMIT, () -> !next.sql(probes).values().isEmpty(), next::describe);
+            Checks.switchOver(former, next);
+            Await.condition("it has left, well before its 30 s are over", Duration.ofSeconds(10),
+                    () -> next.sql(probes).values().isEmpty(), next::describe);
+        }
+    }
+
     /** A writer that waits during the failover sees the promotion. After an idle time it needs a second connection. */
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
@@ -266,9 +283,12 @@ class FollowPrimaryTest {
                     }
                 }
             }
-            // The probe of the second address takes the last connection, so that of the first is refused.
+            // The probes of both addresses compete for the last connection, and then there is none for them.
             primary.sql("alter role app connection limit 2");
-            query(connect(cluster, alias + "," + hosts, FOLLOWING), SLOW);
+            var last = connect(cluster, alias + "," + hosts, FOLLOWING);
+            query(last, SLOW);
+            primary.sql("alter role app connection limit 1");
+            query(last, SLOW);
             primary.awaitLog("too many connections for role", 0, LIMIT);
         }
     }
