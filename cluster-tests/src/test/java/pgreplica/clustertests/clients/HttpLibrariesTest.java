@@ -82,7 +82,7 @@ class HttpLibrariesTest {
         }
     }
 
-    private static ClusterBuilder inNamespaces() {
+    static ClusterBuilder inNamespaces() {
         assumeTrue(Account.isRoot(), "network namespaces need root");
         return Cluster.of(3).namespaces().syncMode("quorum").set("pg_replica.http_listen", "*:8009");
     }
@@ -93,7 +93,7 @@ class HttpLibrariesTest {
     }
 
     /** Makes the tables, and returns the URL that the manual names. */
-    private static String prepare(Cluster cluster, String driver) {
+    static String prepare(Cluster cluster, String driver) {
         var primary = cluster.awaitWhole().awaitPrimary();
         primary.sql("app", TABLES);
         return primary.sql("app", "select pg_replica.connection_string('" + driver + "')").single().replace("://",
@@ -178,14 +178,15 @@ class HttpLibrariesTest {
         return (sorted.get((sorted.size() - 1) / 2) + sorted.get(sorted.size() / 2)) / 2;
     }
 
-    /** The switchover at the end is the control: it must show as errors. */
+    /** The TCP timeout is longer than the break. The switchover at the end is the control, and must show. */
     @ParameterizedTest
     @EnumSource
     @Guards(P11)
     void aLongStatementOutlastsAStalledPortAndABrokenNetwork(Language language) throws Exception {
         var command = language.writers();
         try (var cluster = calm(inNamespaces()).start();
-                var program = new Program(cluster, command, prepare(cluster, language.word()))) {
+                var program = new Program(cluster, command,
+                        prepare(cluster, language.word()) + "&tcp_user_timeout=60000")) {
             var primary = cluster.awaitPrimary();
             program.awaitCommits(primary);
             try (var holder = Session.open(primary.superuser("app"), LIMIT)) {
@@ -290,7 +291,7 @@ class HttpLibrariesTest {
         }
     }
 
-    private static final class Program implements AutoCloseable {
+    static final class Program implements AutoCloseable {
         /** Rows count from this moment. */
         Instant since = Instant.now();
         private final Process process;
