@@ -63,7 +63,9 @@ type cluster struct {
 	// The ID is empty until a session has shown that the HTTP ports belong to its cluster.
 	id string
 	// While the primary's HTTP port is of no use, logins do not wait for it.
-	unusable                          bool
+	unusable bool
+	// Whether a survey has warned of a closed HTTP port.
+	hasClosedPort                     bool
 	askedAt, lackingSince, surveyedAt time.Time
 	// The primary for as long as it answers, and also afterwards.
 	primary, latest *answer

@@ -349,7 +349,7 @@ func (l *login) prove(ctx context.Context, conn *pgconn.PgConn, s *session) erro
 	if s.own != nil {
 		c.id, c.unusable = s.own.ClusterID, false
 	} else if isNews {
-		c.unusable = true
+		c.unusable, isNews = true, !c.hasClosedPort
 	}
 	c.mutex.Unlock()
 	if isNews && err != nil {

@@ -20,6 +20,7 @@ const (
 	looks      = 3
 	surveyTime = time.Minute
 	knockTime  = 500 * time.Millisecond
+	closedPort = "the HTTP port "
 )
 
 type door int
@@ -73,6 +74,9 @@ func (c *cluster) survey(ctx context.Context, pause time.Duration) {
 		maps.DeleteFunc(suspects, func(n node, reason string) bool { return again[n] != reason })
 	}
 	for _, reason := range suspects {
+		c.mutex.Lock()
+		c.hasClosedPort = c.hasClosedPort || strings.HasPrefix(reason, closedPort)
+		c.mutex.Unlock()
 		c.warnOf(reason, func(n node) bool { return suspects[n] == reason })
 	}
 }
@@ -106,7 +110,7 @@ func (c *cluster) look(ctx context.Context) map[node]string {
 		}
 	}
 	for _, n := range closed {
-		suspects[n] = "the HTTP port " + strings.Join(slices.Compact(slices.Clone(ports)), ", ") +
+		suspects[n] = closedPort + strings.Join(slices.Compact(slices.Clone(ports)), ", ") +
 			" does not answer on %s, so check http_listen and the firewall there"
 	}
 	if len(unreached) > 0 && primary != nil && runningNodes(ctx, c.dial, primary) > len(c.nodes)-len(unreached) {

@@ -274,7 +274,8 @@ class Login:
             self.cluster.trust(own)
         elif self._asked and not self.cluster.unusable:
             self.cluster.unusable = True
-            LOG.warning("%s%s", NOT_NOTICED, _what_is_missing(self.cluster.nodes, http_listen, others))
+            if not self.cluster.survey.has_found_closed_port:
+                LOG.warning("%s%s", NOT_NOTICED, _what_is_missing(self.cluster.nodes, http_listen, others))
         self.cluster.watch(self._session)
 
     def _move(self, http_listen: str | None) -> bool:

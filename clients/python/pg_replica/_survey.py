@@ -21,6 +21,7 @@ class Survey:
     def __init__(self, names: Collection[Name]) -> None:
         self._names = names
         self._warned: set[Node] = set()
+        self.has_found_closed_port = False
 
     def check_names(self) -> None:
         unknown = (name.node for name in self._names if name.is_unknown())
@@ -38,6 +39,7 @@ class Survey:
                 pause(PAUSE_SECONDS)
                 still_closed, still_hidden = self._look()
                 closed, hidden = closed & still_closed, hidden & still_hidden
+        self.has_found_closed_port |= bool(closed)
         ports = ", ".join(sorted({str(node.http_port) for node in closed}))
         self._warn(
             closed, f"the HTTP port {ports} does not answer on {{}}, so check http_listen and the firewall there"

@@ -58,8 +58,12 @@ def load():
 
 
 logging.basicConfig(format="%(name)s: %(message)s")
-for target, *args in [write, "kept"], [write, "login"], [asyncio.run, cancel()], [load]:
-    threading.Thread(target=target, args=args, daemon=True).start()
-say(f"writers {PREFIX}kept {PREFIX}login {PREFIX}cancel")
+# With libpq before 17, a cancel request stops all threads of a process.
+if os.fork() == 0:
+    threading.Thread(target=asyncio.run, args=[cancel()], daemon=True).start()
+else:
+    for target, *args in [write, "kept"], [write, "login"], [load]:
+        threading.Thread(target=target, args=args, daemon=True).start()
+    say(f"writers {PREFIX}kept {PREFIX}login {PREFIX}cancel")
 sys.stdin.read()
 os._exit(0)

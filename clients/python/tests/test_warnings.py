@@ -35,6 +35,8 @@ def stop(node):
 def test_closed_ports_of_standbys_get_one_warning(cluster, names, surveyed, warnings):
     cluster.nodes[1].http, cluster.nodes[2].http = b"", b""
     surveyed(cluster.named_url())
+    cluster.promote(1)
+    pg_replica.psycopg.connect(cluster.named_url()).close()
     assert len(warnings()) == 1 and 'does not answer on "db2", "db3"' in warnings()[0]
 
 

@@ -92,8 +92,10 @@ class PlainDriverFloorTest {
                     judge.assertThat(seconds.get(library + writer)).as(library + writer)
                             .isLessThan(floor + CHANCE_SECONDS);
                 }
+                // Python's program has two processes.
                 boolean isBlind = fault != Fault.FAILOVER_OF_10_S && List.of("python", "go").contains(library);
-                judge.assertThat(programs.get(library).lines(WARNING)).as(library).hasSize(isBlind ? 1 : 0);
+                judge.assertThat(programs.get(library).lines(WARNING)).as(library)
+                        .hasSize(!isBlind ? 0 : library.equals("python") ? 2 : 1);
             });
             endPrograms();
         }
