@@ -91,7 +91,8 @@ public class EncryptFirstTest {
         }
     }
 
-    private static void isRefused(Node node, String why) {
+    /** Starts a stopped node, which has to end and to name the step. */
+    public static void isRefused(Node node, String why) {
         long mark = node.logMark();
         node.start().awaitLog("cannot start beside this cluster", mark, LIMIT);
         assertThat(node.logSince(mark)).contains(why, STEP);
