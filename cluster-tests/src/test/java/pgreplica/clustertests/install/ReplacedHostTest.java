@@ -67,7 +67,7 @@ class ReplacedHostTest {
                     "host replication,postgres node_replicator 2001:db8::/32 scram-sha-256");
             for (var node : founding) {
                 Files.writeString(node.files().hba(), Files.readString(node.files().hba())
-                        .replaceAll("(?m)^host +replication.*", String.join("\n", narrow)));
+                        .replaceAll("(?m)^hostssl +replication.*", String.join("\n", narrow)));
             }
             Files.writeString(fresh.files().hba(), "local all all trust\n");
             assertThat(install(fresh, join.replace(list, JoinTest.listOf(cluster.nodes())))).contains(narrow)

@@ -90,7 +90,6 @@ class RoutineWorkTest {
         tellWhatIsAttachedAbout(moved);
         switchOverAndSeeAllFollow(moved);
 
-        admitNodesOnlyWithTls();
         applyASettingThatNeedsARestart();
         switchOverAndSeeAllFollow();
         changeThePassword("chosen");
@@ -220,11 +219,6 @@ class RoutineWorkTest {
     private void nameTheFirstSite() throws IOException {
         var naming = Recipe.in(Sites.PAGE, "Tell each site about the other").getFirst().with("host=a1,a2,a3", where());
         second.forEach(node -> naming.followOn(remote, node));
-    }
-
-    private void admitNodesOnlyWithTls() throws IOException {
-        for (var node : bothSites())
-            editRules(node, "host replication,postgres replicator", "hostssl replication,postgres replicator");
     }
 
     private void applyASettingThatNeedsARestart() throws IOException {
