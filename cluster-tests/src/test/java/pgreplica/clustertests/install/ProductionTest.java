@@ -159,8 +159,8 @@ class ProductionTest extends OnMachines {
         for (var node : nodes().reversed()) asRoot(node, readme.restart());
         awaitWhole();
         assertThat(asPostgres(db1, readme.overview())).containsPattern("db1 +\\| primary +\\| primary");
-        for (var node : nodes()) assertThat(awaitOutput(client, statusPage(node))).contains("<html");
         asPostgres(db1, readme.application());
+        for (var node : nodes()) assertThat(awaitOutput(client, statusPage(node))).contains("<html");
         assertThat(asPostgres(client, readme.connect())).endsWith("INSERT 0 1");
         asPostgres(client, readme.connect() + " -c \"create table streamed as select '" + PLANTED + " row'\"");
     }
