@@ -22,6 +22,8 @@
 /* A standby that streams admits this name, also with pg_replica.allow_other_replication off. */
 #define APPLICATION "pg_replica_clone"
 
+#define MAY_STREAM "SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = session_user AND (rolreplication OR rolsuper)"
+
 /* Under the assistant's mutex. */
 static struct
 {
@@ -119,6 +121,28 @@ log_in(PgrQuery *query)
 	return accepted || strcmp(query->sqlstate, "55000") == 0;
 }
 
+static void
+take_role(char *const *values, void *may_stream)
+{
+	*(bool *) may_stream = true;
+}
+
+/* A server whose WAL senders are all in use refuses before it looks at the password.  A session shows the rest. */
+static bool
+may_stream_later(PgrQuery *query)
+{
+	char conninfo[PGR_CONNINFO_SIZE];
+	bool may_stream = false;
+	bool passed = pgr_conninfo(conninfo, sizeof(conninfo), pgr_node_number(node), PGR_DATABASE, APPLICATION) &&
+				  pgr_query_connect(query, conninfo) && pgr_query_ask(query, MAY_STREAM, take_role, &may_stream);
+
+	pgr_query_close(query);
+	pgr_text_make_ascii(query->problem);
+	if (passed && !may_stream)
+		return pgr_fail(query->problem, sizeof(query->problem), "has a replication user that lacks REPLICATION");
+	return passed;
+}
+
 /*
  * A standby must get into the primary again; its restart frees a WAL sender if all are in use.  The next primary may
  * admit this one only after its own restart, so a primary only lets libpq examine the options here.
@@ -131,7 +155,7 @@ log_in_for_start(PgrQuery *query)
 
 	if (is_primary)
 		query->is_over = at_once;
-	passed = pgr_witness || log_in(query) || strcmp(query->sqlstate, "53300") == 0 ||
+	passed = pgr_witness || log_in(query) || (strcmp(query->sqlstate, "53300") == 0 && may_stream_later(query)) ||
 			 (is_primary && query->outcome != PGR_OUTCOME_UNKNOWN);
 	if (passed || !login_is_replaced())
 		pgr_assistant_answer(&start->login, start_request, passed,

@@ -22,6 +22,7 @@
 #include "base/process.h"
 #include "base/text.h"
 #include "check/differences.h"
+#include "restart/restart.h"
 #include "state/facts.h"
 #include "state/findings.h"
 #include "state/published_tables.h"
@@ -39,8 +40,9 @@ extern PGDLLEXPORT void pgr_server_files_main(Datum argument);
 	"SELECT string_agg(concat_ws(' ', type, array_to_string(database, ','), array_to_string(user_name, ','), " \
 	"address, "                                                                                                \
 	"netmask, auth_method, (SELECT string_agg(o, ' ') FROM unnest(options) o WHERE o !~* 'passw|secret')), "   \
-	"chr(11) ORDER BY " PGR_RULE_NUMBER ") FROM pg_hba_file_rules "                                            \
-	"WHERE error IS NULL AND database <> '{replication}' AND user_name <> ARRAY[%s]"
+	"chr(11) ORDER BY " PGR_RULE_NUMBER ") "                                                                   \
+	"FILTER (WHERE error IS NULL AND database <> '{replication}' AND user_name <> ARRAY[%s]), "                \
+	"bool_or(error IS NOT NULL) FROM pg_hba_file_rules"
 
 /* A limit of -2 marks one whose DROP DATABASE was interrupted. */
 #define DATABASES \
@@ -65,6 +67,9 @@ add_rules(StringInfo facts)
 
 	(void) SPI_execute(psprintf(RULES, quote_literal_cstr(pgr_replication_user)), true, 0);
 	rules = SPI_processed == 1 ? value_at(0, 1) : NULL;
+	/* The mistake may be in an included file, which the row "next start" does not watch by itself. */
+	if (SPI_processed == 1 && value_at(0, 2) != NULL && value_at(0, 2)[0] == 't')
+		pg_atomic_write_u64(&pgr_restart->files_seen, 0);
 	if (rules != NULL && strlen(rules) > LONGEST_RULES)
 		rules = psprintf("too many lines to show, with checksum %08x", pgr_text_checksum(rules, strlen(rules)));
 	pgr_fact_add(facts, PGR_FACT_HBA, rules != NULL ? rules : "");

@@ -11,13 +11,14 @@
 
 #include <sys/stat.h>
 
+#include "common/hashfn.h"
 #include "libpq/libpq.h"
 #include "postmaster/interrupt.h"
 #include "postmaster/postmaster.h"
 #include "replication/slot.h"
 #include "storage/lwlock.h"
 #include "utils/guc.h"
-#include "utils/timestamp.h"
+#include "utils/memutils.h"
 
 #include "base/clock.h"
 #include "restart/next_start.h"
@@ -216,13 +217,40 @@ find_obstacle(PgrNextStart *next)
 				(errmsg("this server would not come back from a restart as a node that works: %s", next->obstacle)));
 }
 
+static uint64
+hash_with(uint64 hash, const char *text)
+{
+	return text == NULL ? hash : hash_bytes_extended((const unsigned char *) text, (int) strlen(text), hash);
+}
+
+/* What a start reads.  The settings are parsed, because included files come and go. */
+static uint64
+hash_of_files(void)
+{
+	MemoryContext scratch = AllocSetContextCreate(TopMemoryContext, "pg_replica files", ALLOCSET_SMALL_SIZES);
+	MemoryContext before = MemoryContextSwitchTo(scratch);
+	const char *files[] = {HbaFileName,	 ssl_cert_file, ssl_key_file,	   ssl_ca_file,
+						   ssl_crl_file, ssl_crl_dir,	ssl_dh_params_file};
+	uint64 hash = 1;
+	struct stat file;
+
+	for (const ConfigVariable *item = pgr_conf_files_read(); item != NULL; item = item->next)
+		hash = hash_with(hash_with(hash_with(hash, item->name), item->value), item->errmsg);
+	for (int i = 0; i < (EnableSSL ? lengthof(files) : 1); i++)
+		if (stat(files[i], &file) == 0)
+			hash = hash_with(hash, psprintf("%lld.%ld", (long long) file.st_ctim.tv_sec, file.st_ctim.tv_nsec));
+	MemoryContextSwitchTo(before);
+	MemoryContextDelete(scratch);
+	return hash;
+}
+
 /* A failover starts and reloads servers, and needs the assistant.  So a trial that nobody waits for comes later. */
 static void
 look(bool is_due)
 {
 	static PgrNextStart next;
 
-	pg_atomic_write_u64(&pgr_restart->files_seen_at, GetCurrentTimestamp());
+	pg_atomic_write_u64(&pgr_restart->files_seen, hash_of_files());
 	find_waiting(&next);
 	if (is_due || next.n_settings > 0 || found.obstacle[0] != '\0')
 		find_obstacle(&next);
@@ -266,26 +294,11 @@ pgr_next_start_answer(const char *failure_of_login)
 	strlcpy(login_failure, failure_of_login, sizeof(login_failure));
 }
 
-/* A renewal of certificates or a template changes these files, and need not reload. */
+/* A renewal of certificates or a template changes files, and need not reload. */
 bool
 pgr_next_start_is_outdated(void)
 {
-	const char *files[] = {ConfigFileName,
-						   HbaFileName,
-						   PG_AUTOCONF_FILENAME,
-						   EnableSSL ? ssl_cert_file : "",
-						   EnableSSL ? ssl_key_file : "",
-						   EnableSSL ? ssl_ca_file : ""};
-	TimestampTz seen = (TimestampTz) pg_atomic_read_u64(&pgr_restart->files_seen_at);
-	struct stat file;
-
-	for (int i = 0; i < lengthof(files); i++)
-		if (files[i][0] != '\0' &&
-			(stat(files[i], &file) != 0
-				 ? strcmp(files[i], PG_AUTOCONF_FILENAME) != 0
-				 : time_t_to_timestamptz(file.st_ctim.tv_sec) + file.st_ctim.tv_nsec / 1000 > seen))
-			return true;
-	return false;
+	return hash_of_files() != pg_atomic_read_u64(&pgr_restart->files_seen);
 }
 
 bool

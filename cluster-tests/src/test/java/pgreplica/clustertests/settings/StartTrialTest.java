@@ -8,7 +8,9 @@ import static pgreplica.harness.Await.LIMIT;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.security.EncryptionTest;
@@ -19,6 +21,7 @@ import pgreplica.harness.Blueprint;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
+import pgreplica.harness.run.Exec;
 
 /** restart() takes a node down only after a trial of what that node will start with. */
 @Tag("cluster")
@@ -94,6 +97,53 @@ class StartTrialTest {
             primary.sql("alter role " + Blueprint.REPLICATION + " password 'another'");
             assertThatThrownBy(() -> primary.sql(RESTART)).hasMessageContainingAll("could not stream again", "28P01");
             assertThat(starts(cluster)).isEqualTo(starts);
+        }
+    }
+
+    @Test
+    @Tag("turn")
+    @Guards(P11)
+    void includedFilesAreWatchedAndALoginIsTriedAlthoughAllWalSendersAreInUse() throws IOException {
+        try (var cluster = Cluster.of(3).start(); var senders = new Senders()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            primary.sql("create extension if not exists pg_replica");
+            var directory = Files.createDirectory(primary.files().home().resolve("conf.d"));
+            EncryptionTest.append(primary, List.of("include_dir = '" + directory + "'"));
+            primary.sql("select pg_reload_conf()");
+            awaitDryRun(primary);
+
+            var added = Files.writeString(directory.resolve("added.conf"), "work_mem = = 1\n");
+            awaitProblem(primary, "next start", "added.conf");
+            Files.delete(added);
+            awaitDryRun(primary);
+
+            senders.useAllOf(primary);
+            awaitDryRun(primary);
+            primary.sql("alter role " + Blueprint.REPLICATION + " noreplication");
+            assertThatThrownBy(() -> primary.sql(DRY_RUN)).hasMessageContaining("lacks REPLICATION");
+            primary.sql("alter role " + Blueprint.REPLICATION + " replication password 'another'");
+            awaitRefusal(primary, DRY_RUN, "could not stream again", "28P01");
+        }
+    }
+
+    /** Idle replication connections. */
+    private static final class Senders implements AutoCloseable {
+        private final List<Process> clients = new ArrayList<>();
+
+        void useAllOf(Node node) throws IOException {
+            var target = node.superuser("postgres");
+            var free = "select current_setting('max_wal_senders')::int - count(*) from pg_stat_replication";
+            var command = node.command("psql", "-X", "-h", target.host(), "-p", String.valueOf(target.port()), "-U",
+                    target.user(), "dbname=postgres replication=database");
+            for (int left = Integer.parseInt(node.sql(free).single()); left > 0; left--)
+                clients.add(Exec.builder(command, Map.of()).redirectInput(ProcessBuilder.Redirect.PIPE).start());
+            Await.condition("all WAL senders are in use", LIMIT, () -> node.sql(free).single().equals("0"),
+                    node::describe);
+        }
+
+        @Override
+        public void close() {
+            clients.forEach(Process::destroy);
         }
     }
 
