@@ -86,23 +86,25 @@ pgr_check_tend(void)
 	pgr_idle_slots_tend();
 	if (due_ms == 0)
 		pgr_check_reloaded();
-	/* The core's rows have changed, such as whether there is a primary. */
+	/* The core's rows have changed, or another node has reloaded.  That node needs a moment for its own check. */
 	if (settled_ms != pg_atomic_read_u64(&pgr_published[PGR_PUBLISHED_SETTLED].at_ms))
 	{
 		settled_ms = pg_atomic_read_u64(&pgr_published[PGR_PUBLISHED_SETTLED].at_ms);
 		due_ms = Min(due_ms, now + SOON_MS);
+		thorough_due_ms = Min(thorough_due_ms, now + TURN_MS / 2);
+		thorough_pause_ms = TURN_MS;
 	}
 	if (is_running())
 		return;
 	if (now >= due_ms)
 	{
-		due_ms = now + TURN_MS;
 		begin(now >= thorough_due_ms);
 		if (now >= thorough_due_ms)
 		{
 			thorough_due_ms = now + thorough_pause_ms;
 			thorough_pause_ms = Min(2 * thorough_pause_ms, THOROUGH_PAUSE_MS);
 		}
+		due_ms = Min(now + TURN_MS, thorough_due_ms);
 	}
 	pgr_assistant_turn_within(due_ms - now);
 }

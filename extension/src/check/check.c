@@ -14,6 +14,7 @@
 #include "access/xlogrecovery.h"
 #include "fmgr.h"
 #include "funcapi.h"
+#include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "utils/guc.h"
 
@@ -23,6 +24,7 @@
 #include "assistant/wal_room.h"
 #include "base/clock.h"
 #include "base/files.h"
+#include "base/text.h"
 #include "check/check.h"
 #include "check/configuration.h"
 #include "check/subjects.h"
@@ -64,8 +66,8 @@ static const struct
 	{PGR_FINDING_NAMES, "pg_replica.nodes",
 	 "Correct the name and restart the server, or fix the name service: getent ahosts shows what it says."},
 	{PGR_FINDING_UPSTREAM, "pg_replica.replication_user",
-	 "Check the replication user's password, its rights and pg_hba.conf on the primary: see \"A standby cannot "
-	 "connect\" in troubleshooting.md."},
+	 "If that node is down, start it. If it refuses the login, check the replication user's password, its rights and "
+	 "pg_hba.conf there: see \"A standby cannot connect\" in troubleshooting.md."},
 	{PGR_FINDING_VERSION, "protocol", "Install the same release of pg_replica on all nodes, one after the other."},
 	{PGR_FINDING_TWIN, "copy of a node",
 	 "Stop the copy. If it is to replace the node, stop both, and start it after ten seconds."},
@@ -114,6 +116,17 @@ is_among(const char *setting, const PgrProblem *problems, int n)
 	return false;
 }
 
+/* The core has zones with escapes (node/loop_news.c).  These stay only if the bytes are no text in this database. */
+static char *
+as_typed(char *zones)
+{
+	char *typed = pstrdup(zones);
+
+	for (char *at = typed; (at = strstr(at, "\\x")) != NULL && pgr_text_from_hex(at + 2, 2, (uint8 *) at, 1) == 1; at++)
+		memmove(at + 1, at + 4, strlen(at + 4) + 1);
+	return pg_verifymbstr(typed, (int) strlen(typed), true) ? typed : zones;
+}
+
 /* The rows that the core has published. */
 static void
 report_core(PgrReport *to)
@@ -123,7 +136,7 @@ report_core(PgrReport *to)
 	if (!pgr_table_find("checks", &table))
 		return;
 	for (int i = 0; i < table.n_rows; i++)
-		pgr_check_report(to, pgr_table_value(&table, i, "setting"), pgr_table_value(&table, i, "value"),
+		pgr_check_report(to, pgr_table_value(&table, i, "setting"), as_typed(pgr_table_value(&table, i, "value")),
 						 strcmp(pgr_table_value(&table, i, "ok"), "true") == 0, pgr_table_value(&table, i, "problem"),
 						 pgr_table_value(&table, i, "fix"));
 }
@@ -223,7 +236,7 @@ report_replay(PgrReport *to)
 	else
 		pgr_check_judge(
 			to, "replay", well ? "not paused" : "paused", well,
-			"the server cannot follow another primary, and commits may wait for it",
+			"replay is paused, so the server cannot follow another primary, and commits may wait for it",
 			pgr_config.restored
 				? "Make this data the cluster's with pg_replica.adopt(), or discard it with pg_replica.reinit()."
 				: "SELECT pg_wal_replay_resume() here.");
@@ -397,8 +410,8 @@ pgr_check_report_all(PgrReport *to)
 		n += pgr_rejoin_problems(problems + n, PGR_MAX_PROBLEMS - n);
 	for (int i = 0; i < n; i++)
 		pgr_check_report(to, problems[i].setting, problems[i].value, false, problems[i].problem, problems[i].fix);
-	report_findings(to);
 	report_core(to);
+	report_findings(to);
 	report_replay(to);
 	if (pgr_worker != NULL)
 	{

@@ -7,6 +7,8 @@
 
 #include "base/compat.h"
 
+#include <time.h>
+
 #include "base/own_session.h"
 #include "check/check.h"
 #include "check/differences.h"
@@ -17,12 +19,16 @@
 
 extern PGDLLEXPORT void pgr_check_main(Datum argument);
 
-static const char *const columns[] = {"setting", "value", "ok", "problem", "fix", "of_the_others"};
+static const char *const columns[] = {"setting", "value", "ok", "problem", "fix", "of_the_others", "asked_at"};
+
+/* When the other nodes were asked last, in milliseconds since 1970. */
+static char *asked_at;
 
 static void
 take_row(PgrReport *to, char **values)
 {
-	char *row[] = {values[0], values[1], values[2], values[3], values[4], to->of_the_others ? "true" : "false"};
+	char *row[] = {values[0], values[1], values[2], values[3], values[4], to->of_the_others ? "true" : "false",
+				   asked_at};
 
 	pgr_table_add(to->table, row);
 }
@@ -36,15 +42,16 @@ repeat_others(PgrTableWriter *table, const PgrTable *before)
 			pgr_table_add(table, before->rows[row]);
 }
 
-/* That node may only have restarted, or the link to the other site was down.  So it is asked again at the next turn. */
+/* A connection, or a problem of another node, can be mended without a reload.  So it is asked about at each turn. */
 static bool
-has_failed_connection(const PgrTable *before)
+must_ask_again(const PgrTable *before)
 {
 	for (int row = 0; row < before->n_rows; row++)
 	{
 		const char *setting = pgr_table_value(before, row, "setting");
 
-		if ((strncmp(setting, "connection ", 11) == 0 || pgr_is_other_cluster(setting)) &&
+		if ((strncmp(setting, "connection ", 11) == 0 || strncmp(setting, "check() on ", 11) == 0 ||
+			 pgr_is_other_cluster(setting)) &&
 			strcmp(pgr_table_value(before, row, "of_the_others"), "true") == 0 &&
 			strcmp(pgr_table_value(before, row, "ok"), "false") == 0)
 			return true;
@@ -63,7 +70,8 @@ pgr_check_main(Datum argument)
 	pgr_session_begin(PGR_DATABASE, InvalidOid);
 	pgr_server_files_tell(DatumGetBool(argument));
 	pgr_session_transaction_begin();
-	to.only_here = pgr_table_find("findings", &before) && !DatumGetBool(argument) && !has_failed_connection(&before);
+	to.only_here = pgr_table_find("findings", &before) && !DatumGetBool(argument) && !must_ask_again(&before);
+	asked_at = to.only_here ? pgr_table_value(&before, 0, "asked_at") : psprintf("%lld000", (long long) time(NULL));
 	pgr_table_begin(&table, "findings", columns, lengthof(columns));
 	if (to.only_here)
 		repeat_others(&table, &before);

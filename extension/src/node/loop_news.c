@@ -81,7 +81,7 @@ pgr_loop_tell_stream_failure(PgrLoop *loop)
 	pgr_loop_step(loop);
 }
 
-/* Case and outer spaces do not count.  The core takes only ASCII, so other bytes are escaped. */
+/* Outer spaces do not count.  The core takes only ASCII, so other bytes are escaped, and so is a backslash. */
 void
 pgr_loop_tell_zone(PgrLoop *loop)
 {
@@ -94,8 +94,8 @@ pgr_loop_tell_zone(PgrLoop *loop)
 	strlcpy(told, pgr_zone, sizeof(told));
 	for (const unsigned char *at = (unsigned char *) told; at[strspn((const char *) at, " ")] != '\0'; at++)
 		if (*at != ' ' || length > 0)
-			length += snprintf(name + length, sizeof(name) - length, *at >= ' ' && *at <= '~' ? "%c" : "\\x%02x",
-							   pg_ascii_tolower(*at));
+			length += snprintf(name + length, sizeof(name) - length,
+							   *at >= ' ' && *at <= '~' && *at != '\\' ? "%c" : "\\x%02x", *at);
 	pgr_event_zone_configured(&loop->event, name);
 	pgr_loop_step(loop);
 }

@@ -309,6 +309,8 @@ final class StateCodec {
         out.i64(reported.departedAtMillis());
         out.i64(reported.readersUntilMillis());
         out.list(reported.backlogs(), StateCodec::writeBacklog);
+        out.map(reported.verdicts(), Words::writeNode, VerbMessages::write);
+        out.i64(reported.verdictSentMillis());
     }
 
     private static void writeBacklog(ByteWriter out, Reported.Backlog backlog) {

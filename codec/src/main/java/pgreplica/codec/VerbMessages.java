@@ -4,12 +4,14 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Term;
 import pgreplica.base.Timeline;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.Mark;
+import pgreplica.node.message.PeerMessage.Verdict;
 import pgreplica.node.message.ServerStart;
 import pgreplica.node.message.Slot;
 
@@ -80,6 +82,7 @@ final class VerbMessages {
             case PeerMessage.RequestCanceled(var id) ->
                 request(out, NO_ID, "request_canceled", List.of(Long.toString(id)));
             case PeerMessage.CatchUp() -> request(out, NO_ID, "catch_up", words);
+            case Verdict verdict -> request(out, NO_ID, "verdict", wordsOf(verdict));
             default -> throw new IllegalArgumentException("this message has a number of its own");
         }
     }
@@ -121,6 +124,7 @@ final class VerbMessages {
             case "request_waits" -> new PeerMessage.RequestWaits(Words.number(word(words, 0), 10), word(words, 1));
             case "request_canceled" -> new PeerMessage.RequestCanceled(Words.number(word(words, 0), 10));
             case "catch_up" -> new PeerMessage.CatchUp();
+            case "verdict" -> verdict(words);
             default -> new PeerMessage.ForwardedRequest(id, RequestCodec.of(verb, words));
         };
     }
@@ -141,6 +145,34 @@ final class VerbMessages {
         String obstacle = word(words, 1);
         var waiting = List.copyOf(words.subList(2, words.size()));
         return new PeerMessage.ServerWaits(new ServerStart(Words.number(words.getFirst(), 10), waiting, obstacle));
+    }
+
+    /** After six words, each is about one node: a letter for the field, the node's name, a blank and a text. */
+    private static List<String> wordsOf(Verdict verdict) {
+        var said = verdict.words();
+        var words = new ArrayList<>(List.of(verdict.term().toString(), said.headline(), said.outlook(), said.loss(),
+                said.advice(), verdict.risk()));
+        for (var node : verdict.missing()) words.add("m" + node + " ");
+        for (var node : verdict.silent()) words.add("s" + node + " ");
+        verdict.notes().forEach((node, text) -> words.add("n" + node + " " + text));
+        verdict.obstacles().forEach((node, text) -> words.add("o" + node + " " + text));
+        return words;
+    }
+
+    private static Verdict verdict(List<String> words) {
+        return new Verdict(new Term(Words.number(word(words, 0), 10)),
+                new Verdict.Words(word(words, 1), word(words, 2), word(words, 3), word(words, 4)), word(words, 5),
+                new TreeSet<>(field(words, "m").keySet()), new TreeSet<>(field(words, "s").keySet()), field(words, "n"),
+                field(words, "o"));
+    }
+
+    private static SortedMap<NodeId, String> field(List<String> words, String letter) {
+        var texts = new TreeMap<NodeId, String>();
+        for (var word : words.subList(6, words.size())) {
+            var parts = Words.split(word, ' ', 2);
+            if (word.startsWith(letter)) texts.put(new NodeId(parts.getFirst().substring(1)), word(parts, 1));
+        }
+        return texts;
     }
 
     private static SortedMap<Timeline, Mark> marks(List<String> words) {

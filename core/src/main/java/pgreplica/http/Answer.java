@@ -21,6 +21,7 @@ record Answer(int status, String type, String headers, String body) {
     private String phrase() {
         return switch (status) {
             case 200 -> "OK";
+            case 302 -> "Found";
             case 400 -> "Bad Request";
             case 404 -> "Not Found";
             case 405 -> "Method Not Allowed";

@@ -27,6 +27,7 @@ public record HealthPort(Verdict verdict, Verdict readable, Facts facts, Page pa
             case "/metrics" -> Metrics.of(facts);
             case "/overview" -> Answer.json(200, overview());
             case "/ui" -> page.answer();
+            case "/ui/" -> new Answer(302, "text/plain", "Location: ../ui\r\n", "");
             default -> Answer.refusal(404, "there is /primary, /replica, /read-only, /synchronous, /asynchronous, "
                     + "/health, /readiness, /liveness, /cluster, /history, /overview and /metrics, and for people /ui");
         };
@@ -65,19 +66,45 @@ public record HealthPort(Verdict verdict, Verdict readable, Facts facts, Page pa
     /** All that the page shows, in one answer, so that its parts fit together. */
     private String overview() {
         var status = redacted("status");
+        var problems = problems(redacted("findings"));
         var json = new Json().raw("{\"at\": ").text(Numbers.moment(facts.nowMillis()));
         json.raw(", \"version\": ").text(facts.names().version());
         json.raw(", \"server_version\": ").text(facts.names().serverVersion());
         json.raw(", \"worker_alive\": " + facts.worker().alive());
         json.raw(", \"worker_heartbeat_age_ms\": ").number(facts.worker().heartbeatAgeMillis());
+        json.raw(",\n\"verdict\": ").raw(verdict(status, problems));
         json.raw(",\n\"status\": ");
         json.raw(status.rows().isEmpty() ? "null" : new Json().row(status, status.rows().get(0)).toString());
         json.raw(",\n\"members\": ").table(redacted("members"));
         json.raw(",\n\"history\": ").table(redacted("history"));
         json.raw(",\n\"rule\": ").raw(currentRule(facts.table("rules")));
-        json.raw(",\n\"problems\": ").raw(problems(redacted("findings")));
+        json.raw(",\n\"problems\": ").raw(problems);
         json.raw(", \"check_age_ms\": ").number(facts.checkAgeMillis());
+        long asked = Numbers.leading(facts.table("findings").first("asked_at"));
+        json.raw(", \"others_age_ms\": ").number(asked == 0 ? -1 : Math.max(0, facts.nowMillis() - asked));
         return json.raw(",\n\"server\": ").raw(health(readable)).raw("\n}").toString();
+    }
+
+    /** The node worker's verdict, unless that is out of date or check() has found more. */
+    private String verdict(Table status, String problems) {
+        var said = redacted("verdict");
+        String node = facts.names().node();
+        String fault = said.rows().isEmpty() ? node + " knows no cluster yet"
+                : !facts.worker().alive() ? node + " has no current view of the cluster"
+                        : status.first("state").equals("primary") && !facts.server().fenceOpen()
+                                ? node + " refuses writes"
+                                : "";
+        String headline = fault.isEmpty() ? said.first("headline") : fault;
+        String advice = fault.isEmpty() ? said.first("advice")
+                : "Ask another node. If this stays, see pg_replica.check() and the server log on " + node + ".";
+        if (advice.isEmpty() && !problems.equals("[]")) {
+            headline += ", but check() finds a problem";
+            advice = "Mend the problems that check() finds.";
+        }
+        var json = new Json().raw("{\"healthy\": " + advice.isEmpty()).raw(", \"headline\": ").text(headline);
+        json.raw(", \"outlook\": ").text(fault.isEmpty() ? said.first("outlook") : "");
+        json.raw(", \"loss\": ").text(fault.isEmpty() ? said.first("loss") : "");
+        return json.raw(", \"advice\": ").text(advice).raw("}").toString();
     }
 
     /** The rule by which this node decides, if it is the one that does. */

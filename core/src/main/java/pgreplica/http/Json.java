@@ -5,6 +5,10 @@ import java.util.List;
 /** Writes JSON. */
 final class Json {
     private static final String HEX = "0123456789abcdef";
+    /** The columns that hold numbers or truth values. All others are texts, whatever they look like. */
+    private static final List<String> LITERALS = List.of("id", "term", "timeline", "system_identifier", "priority",
+            "lag_bytes", "lag_seconds", "replay_lag_bytes", "last_heard_ms", "fenced", "paused", "follows", "voter",
+            "can_take_over", "current");
 
     private final StringBuilder out = new StringBuilder();
 
@@ -74,17 +78,18 @@ final class Json {
     private Json value(String column, String value) {
         if (value.isEmpty()) return raw("null");
         if (column.equals("at")) return text(Numbers.moment(Numbers.leading(value)));
-        if (column.equals("cluster_id") || column.equals("system_identifier_text")) return text(value);
-        return isNumber(value) || value.equals("true") || value.equals("false") ? raw(value) : text(value);
+        if (column.equals("zone")) return text(unescaped(value));
+        return LITERALS.contains(column) ? raw(value) : text(value);
     }
 
-    /** As JSON writes it: not 007, not 1.0.0. */
-    private static boolean isNumber(String value) {
-        int whole = Numbers.digits(value, 0);
-        if (whole == 0 || (whole > 1 && value.charAt(0) == '0')) return false;
-        if (whole == value.length()) return true;
-        int fraction = Numbers.digits(value, whole + 1);
-        return value.charAt(whole) == '.' && fraction > 0 && whole + 1 + fraction == value.length();
+    /** The host writes a backslash, and each byte that is not printable ASCII, as \xNN. */
+    private static String unescaped(String zone) {
+        int at = zone.indexOf("\\x");
+        if (at < 0 || at + 4 > zone.length()) return zone;
+        int high = HEX.indexOf(zone.charAt(at + 2));
+        int low = HEX.indexOf(zone.charAt(at + 3));
+        if (high < 0 || low < 0) return zone;
+        return zone.substring(0, at) + (char) (high * 16 + low) + unescaped(zone.substring(at + 4));
     }
 
     @Override

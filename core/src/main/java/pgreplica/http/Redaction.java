@@ -15,7 +15,7 @@ import pgreplica.base.Secrets;
  */
 record Redaction(List<String> nodes) {
     private static final List<String> MESSAGES = List.of("reason", "fence_reason", "takeover_obstacle", "problem",
-            "fix", "attention");
+            "fix", "attention", "advice");
 
     static Redaction of(Facts facts) {
         var members = facts.table("members");

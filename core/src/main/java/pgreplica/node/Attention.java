@@ -60,7 +60,7 @@ final class Attention {
             case PeerMessage.Status(var status) -> turn.statusBefore(from)
                     .filter(before -> before.state() == status.state() && before.reason().equals(status.reason()))
                     .isPresent();
-            case PeerMessage.SlotsOfOthers _, PeerMessage.CommitsEnd _ -> true;
+            case PeerMessage.Verdict _, PeerMessage.SlotsOfOthers _, PeerMessage.CommitsEnd _ -> true;
             default -> false;
         };
     }

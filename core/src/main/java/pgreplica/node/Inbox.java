@@ -26,6 +26,7 @@ import pgreplica.node.message.Envelope;
 import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.report.Gossip;
+import pgreplica.node.report.Publisher;
 import pgreplica.node.server.LastCommit;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.server.SlotsOfOthers;
@@ -99,7 +100,11 @@ final class Inbox {
             case PeerMessage.SlotsOfOthers(var slots) -> SlotsOfOthers.heard(turn, from, slots);
             case PeerMessage.LossAccepted(var term) -> Leading.announced(turn, term, Origin.APPROVED_HANDOVER);
             case PeerMessage.WaitIsOver(var term) -> Leading.announced(turn, term, Origin.HANDOVER);
-            case PeerMessage.LogInAgain() -> LoginTrial.invited(turn, from);
+            case PeerMessage.LogInAgain() -> {
+                LoginTrial.invited(turn, from);
+                Publisher.renewChecks(turn);
+            }
+            case PeerMessage.Verdict verdict -> Publisher.heard(turn, from, verdict);
             case PeerMessage.CatchUp() -> Preparation.catchUp(turn, from);
             case PeerMessage.ShutsDown() -> Shutdown.heard(turn, from);
             case PeerMessage.AnswersLate(var millis) -> Overloads.answersLate(turn, millis);

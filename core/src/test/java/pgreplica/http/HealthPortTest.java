@@ -156,7 +156,7 @@ class HealthPortTest {
     void tablesAreJson() {
         assertThat(get("/history")).endsWith("\r\n\r\n[]\n");
         tables.put("members", MEMBERS);
-        tables.put("history", table("a|b|c|d", "007|1.5|1.|x"));
+        tables.put("history", table("node|lag_seconds|zone|leader", "1.10|1.5|Z\\xc3\\xbc \\x5cx41|true"));
         assertThat(get("/cluster")).endsWith("""
                 \r
                 {"members": [{"at": "2023-11-14T22:13:20.042Z", "node": "n1", "last_heard_ms": 0, "lag_bytes": null, \
@@ -164,7 +164,8 @@ class HealthPortTest {
                  {"at": null, "node": "n2", "last_heard_ms": 1500, "lag_bytes": 16, \
                 "reason": "a \\"n1\\"\\u000a\\u00ff", "version": null, "voter": false}]}
                 """);
-        assertThat(get("/history")).endsWith("\n[{\"a\": \"007\", \"b\": 1.5, \"c\": \"1.\", \"d\": \"x\"}]\n");
+        assertThat(get("/history")).endsWith("\n[{\"node\": \"1.10\", \"lag_seconds\": 1.5, "
+                + "\"zone\": \"Z\u00c3\u00bc \\\\x41\", \"leader\": \"true\"}]\n");
     }
 
     @Test
@@ -201,6 +202,28 @@ class HealthPortTest {
                 "\"problems\": [{\"setting\": \"rejoin\", \"problem\": \"no node can be rewound\", \"fix\": \"...\"},"
                         + "\n {\"setting\": \"rejoin\", ",
                 "\"fix\": \"...\"}], \"check_age_ms\": 61500").doesNotContain("/etc/secret", "fsync");
+    }
+
+    @Test
+    void theVerdictIsHealthyOnlyWhileItIsCurrentAndNothingIsFound() {
+        assertThat(get("/overview")).contains("{\"healthy\": false, \"headline\": \"n1 knows no cluster yet\"");
+        tables.put("status", table("state", "primary"));
+        tables.put("verdict", table("headline|outlook|loss|advice", "n1 is the primary|n2 can take over.|None.|"));
+        assertThat(get("/overview")).contains("{\"healthy\": true, \"headline\": \"n1 is the primary\", "
+                + "\"outlook\": \"n2 can take over.\", \"loss\": \"None.\", \"advice\": \"\"}");
+        tables.put("findings", table("setting|ok|asked_at", "check() on n2|false|1699999580042"));
+        assertThat(get("/overview")).contains("\"others_age_ms\": 420000",
+                "{\"healthy\": false, \"headline\": \"n1 is the primary, but check() finds a problem\"");
+        assertThat(get("/metrics")).contains("\npg_replica_problems 0\n").doesNotContain("check() on n2");
+        fenceOpen = false;
+        assertThat(get("/overview")).contains("\"n1 refuses writes\", \"outlook\": \"\"");
+        workerAlive = false;
+        assertThat(get("/overview")).contains("\"n1 has no current view of the cluster\", \"outlook\": \"\"");
+    }
+
+    @Test
+    void aSlashBehindThePageLeadsToIt() {
+        assertThat(get("/ui/")).startsWith("HTTP/1.1 302 Found\r\n").contains("\r\nLocation: ../ui\r\n");
     }
 
     @Test

@@ -74,7 +74,7 @@ class FollowedClusterTest {
 
     private List<String> column(String name) {
         var table = cluster.last("n2", Action.Publish.class, page -> page.page() == Action.Page.MOVING).orElseThrow()
-                .tables().get(1);
+                .tables().getLast();
         return table.rows().stream().map(row -> row.get(table.columns().indexOf(name))).toList();
     }
 

@@ -69,19 +69,22 @@ class RedundancyTest {
         assertThat(attention("n1")).containsExactly(
                 "no WAL is confirmed by n2, n3; too few standbys stream, so commits wait", "its stream has stalled",
                 "its stream has stalled");
-        assertThat(attention("n2").getFirst()).isEqualTo("no WAL is confirmed by n2, n3");
+        assertThat(attention("n2")).isEqualTo(attention("n1"));
         cluster.members.values().forEach(member -> member.confirms = flushed -> flushed);
         cluster.run(3000);
         for (var node : List.of("n1", "n2")) assertThat(attention(node)).containsOnly("");
     }
 
     @Test
-    void stalledAsynchronousStreamsShowOnThePrimary() {
+    void stalledAsynchronousStreamsShowOnAllNodes() {
         found(3, SyncWish.OFF);
         stall("n2", "n3");
         cluster.run(20_000);
-        assertThat(attention("n1").getLast()).isEqualTo("its stream has stalled");
-        assertThat(problems("n1")).containsExactly("redundancy: without n2, n3, no standby can take over");
+        for (var node : List.of("n1", "n2", "n3")) {
+            assertThat(attention(node).getLast()).isEqualTo("its stream has stalled");
+            assertThat(problems(node))
+                    .containsExactly("redundancy: without n2, n3, no standby is ready for a switchover");
+        }
     }
 
     @Test

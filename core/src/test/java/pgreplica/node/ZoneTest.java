@@ -51,6 +51,7 @@ class ZoneTest {
         assertThat(rowAfter("a", "b", "a").orElseThrow()).startsWith("pg_replica.zone", "a: n1, n3; b: n2", "false",
                 "n1, n3 are in one zone: if it fails, the other nodes have no quorum");
         assertThat(rowAfter("a", "b", "c").orElseThrow()).startsWith("pg_replica.zone", "a: n1; b: n2; c: n3", "true");
+        assertThat(rowAfter("East", "b", "EAST").orElseThrow()).startsWith("pg_replica.zone", "East: n1, n3; b: n2");
         assertThat(rowAfter("", "", "")).isEmpty();
     }
 }

@@ -10,7 +10,7 @@ public final class HealthPorts {
 
     /** The addresses of the nodes' pages, in the order of the nodes. */
     public static List<String> give(Cluster cluster) {
-        var nodes = cluster.nodes();
+        var nodes = cluster.voters();
         var ports = Ports.reserve(nodes.size(), cluster.blueprint().home());
         for (int i = 0; i < nodes.size(); i++) {
             nodes.get(i).reconfigure(

@@ -1,5 +1,6 @@
 package pgreplica.simulator;
 
+import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -37,6 +38,8 @@ final class Network {
     private final long[][] arrivalMillis;
     private final boolean[] calledLate;
     private final List<Late> late = new ArrayList<>();
+    /** No decision depends on a verdict, so written conversations and seeds do without them. */
+    boolean carriesVerdicts;
     double loss;
     boolean slow;
 
@@ -148,6 +151,7 @@ final class Network {
     }
 
     void send(Host from, NodeId to, byte[] payload) {
+        if (!carriesVerdicts && isVerdict(payload)) return;
         var target = world.host(to);
         if (!connected[from.index][target.index] || cut[from.index][target.index] || dice.chance(loss)) return;
         long delay = slow && dice.chance(0.3) ? dice.between(10, 700) : dice.between(0, 3);
@@ -163,6 +167,11 @@ final class Network {
             if (held[from.index][target.index]) late.add(new Late(target, life, message));
             else target.hear(message);
         });
+    }
+
+    /** A search for the verb costs less than to decode each message. */
+    private static boolean isVerdict(byte[] payload) {
+        return new String(payload, StandardCharsets.ISO_8859_1).contains("\0\0\0\7verdict");
     }
 
     /** Messages that are sent from now on arrive only when {@link #letGo} is called. */

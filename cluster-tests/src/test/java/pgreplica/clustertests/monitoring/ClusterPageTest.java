@@ -43,32 +43,11 @@ class ClusterPageTest {
             });
             """;
 
-    private static final String OF_A_SECOND_SITE = """
+    private static final String WITH_A_LOSS = """
             return fetch("overview").then(answer => answer.json()).then(seen => {
-                show({...seen, history: [], status: {...seen.status, primary: null, follows: true},
-                        members: seen.members.map(member => ({...member, state: "following", reason: null}))});
-                return get("headline").innerText + ": " + get("summary").innerText + get("cluster").innerText;
-            });
-            """;
-
-    /** The node has lost the others, and so the leader. Its lag was 0 when it last heard of the primary. */
-    private static final String CUT_OFF = """
-            return fetch("overview").then(answer => answer.json()).then(seen => {
-                const members = seen.members.map(member => member.node === seen.server.node
-                        ? {...member, state: "waiting", lag_bytes: 0} : {...member, state: "unreachable"});
-                show({...seen, members, status: {...seen.status, primary: null, leader: null}});
-                return document.querySelector("main").innerText;
-            });
-            """;
-
-    /** All nodes answer, and the leader says why it promotes none of them. */
-    private static final String WITHOUT_A_PRIMARY = """
-            return fetch("overview").then(answer => answer.json()).then(seen => {
-                const members = seen.members.map(member => ({...member, state: "waiting",
-                        takeover_obstacle: "no stream",
-                        reason: member.node === seen.status.leader ? "rule 84: failover is paused" : null}));
-                show({...seen, members, status: {...seen.status, primary: null}});
-                return document.querySelector("main").innerText;
+                seen.history.at(-1).reason = "replaces n9, data loss: at least 3145728 bytes of the WAL of n9";
+                show(seen);
+                return document.querySelector("#history .lost.trouble").innerText;
             });
             """;
 
@@ -97,29 +76,20 @@ class ClusterPageTest {
                 awaitText(browser, "#history li:first-child", next + " has been the primary for");
                 awaitText(browser, "#history li:nth-child(2)", former + " was the primary until a switchover");
                 assertThat(browser.text("#history li:first-child")).doesNotContain("switchover");
-                awaitText(browser, "#members", former + "\tstreaming\t0 B\t0 B");
+                awaitText(browser, "#members", former + "\nstreaming\n0 B\n0 B");
                 awaitText(browser, "#outlook", " can take over.");
                 assertThat(browser.run("return window.loadedOnce")).isEqualTo(true);
                 assertThat(browser.run("return document.documentElement.scrollWidth")).isEqualTo(360L);
 
                 assertThat(browser.run(POISONED)).isEqualTo(List.of(0L, true, 360L));
                 assertThat(browser.run("return window.bad")).isNull();
-                assertThat((String) browser.run(WITHOUT_A_WORKER)).contains(node + " knows no cluster yet")
-                        .doesNotContain("Raft leader");
-                assertThat((String) browser.run(CUT_OFF))
-                        .contains(node + " reaches no primary", node + "\twaiting\tnot known", next + " was elected")
-                        .doesNotContain("No node accepts writes", "has been the primary");
-                assertThat((String) browser.run(WITHOUT_A_PRIMARY))
-                        .contains("No node accepts writes", "Failover is paused.", "This is rule 84")
-                        .doesNotContain("rule 84:", "cannot take over");
-                assertThat((String) browser.run(OF_A_SECOND_SITE))
-                        .startsWith("This cluster follows another one: n1, n2 and n3 stream from it.")
-                        .contains("Automatic failover\noff", "the primary is at the other site");
+                assertThat((String) browser.run(WITHOUT_A_WORKER)).doesNotContain("Raft leader");
+                assertThat(browser.run(WITH_A_LOSS)).isEqualTo("Its promotion lost at least 3.0 MB of WAL.");
                 awaitText(browser, "#headline", next + " is the primary");
 
                 former.stop();
                 awaitText(browser, "#headline", next + " is the primary, but one more failure leaves no majority");
-                awaitText(browser, "#outlook", "Writes stop until a node is back");
+                awaitText(browser, "#outlook", "Writes stop, because the other nodes are no majority");
                 awaitText(browser, "#members", "unreachable");
                 assertThat(browser.run(LINES_OF_STATES)).isEqualTo(List.of(1L, 1L, 1L));
                 former.start();

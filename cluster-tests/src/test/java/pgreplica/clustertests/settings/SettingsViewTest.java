@@ -252,7 +252,7 @@ class SettingsViewTest {
             set(node, "pg_replica.zone", " EU-Süd ");
             var zones = "select value from pg_replica.check() where setting = 'pg_replica.zone'";
             Await.condition("the zone is known", LIMIT,
-                    () -> node.sql(zones).column(0).contains("eu-s\\xc3\\xbcd: n1"), node::describe);
+                    () -> node.sql(zones).column(0).contains("EU-Süd: n1"), node::describe);
         }
     }
 }

@@ -3,6 +3,7 @@ package pgreplica.node.message;
 import java.util.List;
 import java.util.Optional;
 import java.util.SortedMap;
+import java.util.SortedSet;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Term;
@@ -94,6 +95,25 @@ public sealed interface PeerMessage {
         public boolean isAfter(CommitsEnd other) {
             return timeline.equals(other.timeline) ? end.isAfter(other.end) : timeline.isAfter(other.timeline);
         }
+    }
+
+    /**
+     * The sender's verdict on the cluster. The leader sends it to all nodes, and they send theirs to the leader.
+     *
+     * @param risk      what one more failure would cause; empty if the cluster would go on
+     * @param missing   the voters that are unreachable, or do not stream
+     * @param silent    the nodes that do not answer the sender
+     * @param notes     for each node, what is wrong with it beyond its own reason
+     * @param obstacles for each node that answers, why a switchover to it is not possible
+     */
+    record Verdict(Term term, Words words, String risk, SortedSet<NodeId> missing, SortedSet<NodeId> silent,
+            SortedMap<NodeId, String> notes, SortedMap<NodeId, String> obstacles) implements PeerMessage {
+        /**
+         * @param outlook what happens if the primary fails; empty if there is none
+         * @param loss    whether that can lose a commit
+         * @param advice  what to do; empty if, and only if, the cluster is healthy
+         */
+        public record Words(String headline, String outlook, String loss, String advice) {}
     }
 
     sealed interface Directive {

@@ -13,12 +13,15 @@ import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.facts.Texts;
+import pgreplica.node.message.PeerMessage.Verdict;
 import pgreplica.node.state.Turn;
 
 /** The rows of {@code check()} that the core knows: setting, value, ok, problem, fix. The host adds the others. */
 @OnlyReads
 public final class Checks {
     private static final int NO_PROGRESS_SECONDS = 30;
+    /** A switchover or the restart of a standby is over sooner, and is no problem for {@code check()}. */
+    private static final long PROBLEM_AFTER_MILLIS = 10_000;
 
     private Checks() {}
 
@@ -31,6 +34,30 @@ public final class Checks {
         slowClones(turn).ifPresent(rows::add);
         refusedNodes(turn).ifPresent(rows::add);
         return List.copyOf(rows);
+    }
+
+    /** Why this node knows no primary, and what to do. */
+    static String wayToPrimary(Turn turn) {
+        for (var row : List.of(cluster(turn), primary(turn))) {
+            String why = row.get(3);
+            if (!why.isEmpty()) return "The cause: " + why + ". " + row.get(4);
+        }
+        return "Wait for the election. If this stays, check the network.";
+    }
+
+    /** A cluster that was built without redundancy, as of two nodes, has the risk and is not degraded. */
+    static boolean isDegraded(Verdict verdict) {
+        return !verdict.risk().isEmpty() && !verdict.missing().isEmpty();
+    }
+
+    static List<String> redundancy(Turn turn, Verdict verdict) {
+        boolean degraded = isDegraded(verdict);
+        boolean ok = !degraded || turn.now - turn.reported.degradedSinceMillis() < PROBLEM_AFTER_MILLIS;
+        String names = Texts.list(verdict.missing());
+        String fix = degraded ? "Bring " + names + " back. See pg_replica.overview."
+                : verdict.risk().isEmpty() ? "" : verdict.words().advice();
+        return List.of("redundancy", names.isEmpty() ? "" : "missing: " + names, Boolean.toString(ok),
+                degraded ? "without " + names + ", " + verdict.risk() : verdict.risk(), fix);
     }
 
     private static Optional<List<String>> refusedNodes(Turn turn) {

@@ -29,11 +29,17 @@ public final class Gossip {
         var news = turn.factsChanged() || turn.peersChanged() ? Optional.of(news(status)) : turn.reported.status();
         if (!due && turn.reported.status().equals(news)) return;
         turn.reported = turn.reported.withStatus(news, turn.now);
+        // The verdict goes along, so it wakes nobody. It is repeated in case it was lost.
+        var verdict = turn.reported.verdicts().get(turn.self());
+        boolean tells = turn.now - turn.reported.verdictSentMillis() >= turn.settings.syncPatienceMillis()
+                && verdict != null && !verdict.words().outlook().isEmpty();
+        if (tells) turn.reported = turn.reported.withVerdict(turn.self(), verdict, turn.now);
         for (var listed : turn.settings.listed()) {
             var node = listed.node();
-            if (!node.equals(turn.self()) && turn.peer(node).connected()) {
-                turn.send(node, new PeerMessage.Status(status));
-            }
+            if (node.equals(turn.self()) || !turn.peer(node).connected()) continue;
+            turn.send(node, new PeerMessage.Status(status));
+            if (tells && (turn.raft.isLeader() || turn.leaderNode().equals(Optional.of(node))))
+                turn.send(node, verdict);
         }
     }
 

@@ -13,6 +13,7 @@ import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.facts.Texts;
+import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.PeerMessage.State;
 import pgreplica.node.state.Reported.Backlog;
 import pgreplica.node.state.Turn;
@@ -26,39 +27,63 @@ final class Overview {
     private Overview() {}
 
     /**
-     * Empty if all is well. What concerns the whole cluster is in the row of the leader, which is normally the primary.
+     * Empty if all is well.
      *
-     * @param reason   the node's {@code reason} in {@code members()}
-     * @param obstacle its {@code takeover_obstacle}
+     * @param reason the node's {@code reason} in {@code members()}
+     * @param notes  what the verdict says of the node
      */
-    static String attention(Turn turn, NodeId node, String reason, String obstacle) {
+    static String attention(Turn turn, NodeId node, String reason, String notes) {
         if (!Membership.answers(turn, node)) return silence(turn, node, reason);
+        return reason + (reason.isEmpty() || notes.isEmpty() ? "" : "; ") + notes;
+    }
+
+    static String reason(NodeStatus status) {
+        return status.reason().isEmpty() ? SwitchoverTarget.replayLag(status) : status.reason();
+    }
+
+    /** Why a switchover to the node is not possible; empty if it is, and for the primary. */
+    static String obstacle(Turn turn, NodeId node) {
+        if (Primary.node(turn).equals(Optional.of(node))) return "";
+        var status = Optional.of(node).filter(_ -> Membership.answers(turn, node)).map(_ -> OwnStatus.of(turn, node));
+        return SwitchoverTarget.shownObstacle(turn, node, status).orElse("");
+    }
+
+    /** What is wrong with a node that answers, beyond its own reason. */
+    static List<String> notes(Turn turn, NodeId node, String obstacle) {
         var notes = new ArrayList<String>();
         var status = OwnStatus.of(turn, node);
         boolean isCandidate = status.state() == State.STREAMING && status.priority() > 0;
         boolean stalled = Quorum.stalled(turn).contains(node);
-        if (!reason.isEmpty()) notes.add(reason);
-        else if (isCandidate && !stalled && !obstacle.isEmpty()) notes.add("cannot take over: " + obstacle);
+        if (isCandidate && reason(status).isEmpty() && !stalled && !obstacle.isEmpty())
+            notes.add("cannot take over: " + obstacle);
         if (status.state() == State.FOLLOWING)
             Logins.obstacle(turn, node).ifPresent(why -> notes.add("if it is promoted, " + why));
         if (isCandidate && Primary.servesHere(turn)) SwitchoverTarget.slotsAtStake(turn, node).ifPresent(notes::add);
         OwnStatus.awaitedSnapshot(turn, node).ifPresent(notes::add);
         if (stalled) notes.add("its stream has stalled");
+        else if (isCandidate && Redundancy.exceedsLimit(turn, Redundancy.received(turn, node)))
+            notes.add("it lags by more than max_failover_lag");
         for (var backlog : turn.reported.backlogs()) {
             if (backlog.node().equals(node) && turn.now - backlog.sinceMillis() >= STALLED_AFTER_MILLIS)
                 notes.add("replay is paused or blocked");
         }
-        if (turn.leaderNode().equals(Optional.of(node))) {
-            String risk = Redundancy.of(turn).risk();
-            if (!risk.isEmpty()) notes.add(risk);
-            Quorum.shortfall(turn).ifPresent(notes::add);
-            // Without a primary, the leader's reason says what the cluster waits for, such as the end of the pause.
-            boolean isExplained = Primary.node(turn).isEmpty() && !reason.isEmpty();
-            if (turn.cluster.paused() && !isExplained) notes.add("failover is paused");
-        }
+        var unheard = Redundancy.unheardBy(turn, node);
+        if (!unheard.isEmpty()) notes.add("it does not reach " + Texts.list(unheard));
         var waiting = turn.restarts.server(node).waiting();
         if (!waiting.isEmpty()) notes.add("pending restart: " + Texts.list(waiting));
-        return joined(notes);
+        return notes;
+    }
+
+    /** What concerns the whole cluster is in the row of the leader, which is normally the primary. */
+    static List<String> ofCluster(Turn turn, String risk) {
+        var notes = new ArrayList<String>();
+        if (!risk.isEmpty()) notes.add(risk);
+        Quorum.shortfall(turn).ifPresent(notes::add);
+        // Without a primary, the leader's reason says what the cluster waits for, such as the end of the pause.
+        boolean isExplained = Primary.node(turn).isEmpty()
+                && !OwnStatus.of(turn, turn.leaderNode().get()).reason().isEmpty();
+        if (turn.cluster.paused() && !isExplained) notes.add("failover is paused");
+        return notes;
     }
 
     /** The streaming standbys that have WAL to replay now. */
@@ -87,11 +112,5 @@ final class Overview {
         long minutes = Division.quotient(seconds, 60);
         return "last seen " + (seconds < 120 ? seconds + " s"
                 : minutes < 120 ? minutes + " min" : Division.quotient(minutes, 60) + " h") + " ago";
-    }
-
-    private static String joined(List<String> notes) {
-        var text = new StringBuilder();
-        for (var note : notes) text.append(text.isEmpty() ? "" : "; ").append(note);
-        return text.toString();
     }
 }

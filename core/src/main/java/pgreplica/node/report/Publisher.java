@@ -17,10 +17,10 @@ import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OwnStatus;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Quorum;
-import pgreplica.node.facts.SwitchoverTarget;
 import pgreplica.node.facts.Texts;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.PeerMessage.Verdict;
 import pgreplica.node.message.Settings;
 import pgreplica.node.state.Peer;
 import pgreplica.node.state.Reported;
@@ -47,6 +47,17 @@ public final class Publisher {
         turn.reported = turn.reported.withMoving(turn.reported.moving(), turn.now);
     }
 
+    public static void heard(Turn turn, NodeId node, Verdict verdict) {
+        if (verdict.equals(turn.reported.verdicts().get(node))) return;
+        turn.reported = turn.reported.withVerdict(node, verdict, turn.reported.verdictSentMillis());
+        publishNow(turn);
+    }
+
+    /** Another node has reloaded. When the settled tables are published, the host asks the other nodes again. */
+    public static void renewChecks(Turn turn) {
+        turn.reported = turn.reported.withSettled(Optional.empty());
+    }
+
     /**
      * Publishes once per election timeout while positions change, otherwise rarely: it is a third of an idle node's
      * work.
@@ -64,7 +75,10 @@ public final class Publisher {
                 Quorum.state(turn), turn.cluster.paused()));
         if (!due && turn.reported.moving().equals(facts)) return;
         turn.reported = turn.reported.withMoving(facts, turn.now + timeout * 3).withBacklogs(Overview.backlogs(turn));
-        turn.act(new Action.Publish(Action.Page.MOVING, List.of(status(turn), members(turn))));
+        var own = Verdicts.own(turn);
+        if (!own.equals(turn.reported.verdicts().get(turn.self())))
+            turn.reported = turn.reported.withVerdict(turn.self(), own, 0);
+        turn.act(new Action.Publish(Action.Page.MOVING, List.of(status(turn), verdict(turn), members(turn))));
         turn.act(new Action.PrimaryIsAt(
                 Primary.node(turn).map(node -> OwnStatus.of(turn, node).flushed()).orElse(Lsn.ZERO)));
     }
@@ -82,11 +96,11 @@ public final class Publisher {
     }
 
     private static List<List<String>> checks(Turn turn) {
-        var redundancy = Redundancy.of(turn);
-        if (redundancy.isDegraded() != (turn.reported.degradedSinceMillis() != 0))
-            turn.reported = turn.reported.withDegradedSince(redundancy.isDegraded() ? turn.now : 0);
+        var verdict = Verdicts.shown(turn);
+        if (Checks.isDegraded(verdict) != (turn.reported.degradedSinceMillis() != 0))
+            turn.reported = turn.reported.withDegradedSince(Checks.isDegraded(verdict) ? turn.now : 0);
         var rows = new ArrayList<>(Checks.rows(turn));
-        rows.add(redundancy.row(turn));
+        rows.add(Checks.redundancy(turn, verdict));
         return List.copyOf(rows);
     }
 
@@ -104,8 +118,14 @@ public final class Publisher {
                         OwnStatus.state(turn).toString(), OwnStatus.reason(turn, true), turn.clusterId(),
                         Long.toString(observed.systemIdentifier()),
                         turn.settings.version(), Quorum.mode(turn), Quorum.state(turn),
-                        Boolean.toString(turn.cluster.paused()), Redundancy.of(turn).risk(),
+                        Boolean.toString(turn.cluster.paused()), Verdicts.shown(turn).risk(),
                         Boolean.toString(FollowedCluster.isFollowed(turn)))));
+    }
+
+    public static Action.Table verdict(Turn turn) {
+        var words = Verdicts.shown(turn).words();
+        return new Action.Table("verdict", List.of("headline", "outlook", "loss", "advice"),
+                List.of(List.of(words.headline(), words.outlook(), words.loss(), words.advice())));
     }
 
     public static Action.Table members(Turn turn) {
@@ -138,20 +158,19 @@ public final class Publisher {
 
     /** The rows of members(), each with whether its standby can take over, why not, and what waits for a restart. */
     private static List<List<String>> judged(Turn turn, List<List<String>> members) {
+        var verdict = Verdicts.shown(turn);
         var judged = new ArrayList<List<String>>();
         for (var member : members) {
             var row = new ArrayList<>(member);
             var node = new NodeId(member.getFirst());
             boolean primary = Primary.node(turn).equals(Optional.of(node));
-            Optional<NodeStatus> status = !primary && Membership.answers(turn, node)
-                    ? Optional.of(OwnStatus.of(turn, node))
-                    : Optional.empty();
-            String obstacle = primary ? "" : SwitchoverTarget.shownObstacle(turn, node, status).orElse("");
+            String obstacle = Overview.obstacle(turn, node);
+            if (obstacle.isEmpty() && !primary) obstacle = verdict.obstacles().getOrDefault(node, "");
             row.add(primary ? "" : Boolean.toString(obstacle.isEmpty()));
             row.add(obstacle);
             row.add(Texts.list(turn.restarts.server(node).waiting()));
             row.add(replayLagBytes(turn, node));
-            row.add(Overview.attention(turn, node, member.getLast(), obstacle));
+            row.add(Overview.attention(turn, node, member.getLast(), verdict.notes().getOrDefault(node, "")));
             // Only the HTTP port shows the zone: the SQL function is released, and gets no more columns.
             row.add(node.equals(turn.self()) ? turn.server.zone()
                     : turn.peer(node).status().map(NodeStatus::zone).orElse(""));
@@ -197,8 +216,8 @@ public final class Publisher {
         // A node that is silent, or does not hold the primary's WAL, is never shown as level.
         boolean level = reachable && !end.equals(Lsn.ZERO) && (standby || Primary.isLatest(turn, node));
         String lag = behind ? Long.toString(end.bytesAfter(status.flushed())) : level ? "0" : "";
-        String said = node.equals(turn.self()) ? OwnStatus.reason(turn, true) : status.reason();
-        if (said.isEmpty()) said = SwitchoverTarget.replayLag(status);
+        String said = node.equals(turn.self()) ? OwnStatus.reason(turn, true) : "";
+        if (said.isEmpty()) said = Overview.reason(status);
         String reason = !reachable ? silence(turn, node) : removed ? Membership.takenOut(node) : said;
         return List.of(node.name(), successor.isEmpty() ? role(status.phase()) : "",
                 !reachable ? "unreachable" : removed ? "removed" : status.state().toString(), listed.address(),

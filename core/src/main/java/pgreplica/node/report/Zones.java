@@ -27,6 +27,9 @@ final class Zones {
             String zone = node.equals(turn.self()) ? turn.server.zone()
                     : turn.peer(node).status().map(NodeStatus::zone).orElse("");
             if (zone.isEmpty()) continue;
+            for (var known : zones.keySet()) {
+                if (known.equalsIgnoreCase(zone)) zone = known;
+            }
             if (!zones.containsKey(zone)) zones.put(zone, new ArrayList<>());
             zones.get(zone).add(node);
             named++;

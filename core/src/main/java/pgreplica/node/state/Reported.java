@@ -2,11 +2,14 @@ package pgreplica.node.state;
 
 import java.util.List;
 import java.util.Optional;
+import java.util.SortedMap;
+import pgreplica.base.FrozenMap;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.node.message.PeerMessage.Departure;
 import pgreplica.node.message.PeerMessage.NodeStatus;
+import pgreplica.node.message.PeerMessage.Verdict;
 
 /**
  * What the other nodes and the SQL functions were last told, so that nothing is sent twice without need.
@@ -16,12 +19,14 @@ import pgreplica.node.message.PeerMessage.NodeStatus;
  * @param degradedSinceMillis since when missing nodes have left the cluster without redundancy; 0: they have not
  * @param departedAtMillis    when another node was last known to take writes; 0: not known
  * @param readersUntilMillis  the deadline of the last {@code KeepReaders}
+ * @param verdicts            this node's last one, and those that other nodes have sent
+ * @param verdictSentMillis   when this node's was last sent; 0: it has changed since
  */
 public record Reported(Optional<NodeStatus> status, long statusAtMillis, Optional<Moving> moving, long publishAtMillis,
         Optional<Settled> settled, long degradedSinceMillis, Departure departure, long departedAtMillis,
-        long readersUntilMillis, List<Backlog> backlogs) {
+        long readersUntilMillis, List<Backlog> backlogs, SortedMap<NodeId, Verdict> verdicts, long verdictSentMillis) {
     public static final Reported NONE = new Reported(Optional.empty(), 0, Optional.empty(), 0, Optional.empty(), 0,
-            Departure.NONE, 0, 0, List.of());
+            Departure.NONE, 0, 0, List.of(), FrozenMap.empty(), 0);
 
     /** A streaming standby has had WAL to replay since this time, and has stayed at {@code replayed}. */
     public record Backlog(NodeId node, Lsn replayed, long sinceMillis) {}
@@ -36,36 +41,41 @@ public record Reported(Optional<NodeStatus> status, long statusAtMillis, Optiona
 
     public Reported withStatus(Optional<NodeStatus> sent, long atMillis) {
         return new Reported(sent, atMillis, moving, publishAtMillis, settled, degradedSinceMillis, departure,
-                departedAtMillis, readersUntilMillis, backlogs);
+                departedAtMillis, readersUntilMillis, backlogs, verdicts, verdictSentMillis);
     }
 
     public Reported withMoving(Optional<Moving> published, long nextAtMillis) {
         return new Reported(status, statusAtMillis, published, nextAtMillis, settled, degradedSinceMillis, departure,
-                departedAtMillis, readersUntilMillis, backlogs);
+                departedAtMillis, readersUntilMillis, backlogs, verdicts, verdictSentMillis);
     }
 
     public Reported withSettled(Optional<Settled> published) {
         return new Reported(status, statusAtMillis, moving, publishAtMillis, published, degradedSinceMillis, departure,
-                departedAtMillis, readersUntilMillis, backlogs);
+                departedAtMillis, readersUntilMillis, backlogs, verdicts, verdictSentMillis);
     }
 
     public Reported withDeparture(Departure known, long atMillis) {
         return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, degradedSinceMillis, known,
-                atMillis, readersUntilMillis, backlogs);
+                atMillis, readersUntilMillis, backlogs, verdicts, verdictSentMillis);
     }
 
     public Reported withReadersUntil(long millis) {
         return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, degradedSinceMillis, departure,
-                departedAtMillis, millis, backlogs);
+                departedAtMillis, millis, backlogs, verdicts, verdictSentMillis);
     }
 
     public Reported withBacklogs(List<Backlog> seen) {
         return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, degradedSinceMillis, departure,
-                departedAtMillis, readersUntilMillis, seen);
+                departedAtMillis, readersUntilMillis, seen, verdicts, verdictSentMillis);
+    }
+
+    public Reported withVerdict(NodeId node, Verdict verdict, long sentMillis) {
+        return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, degradedSinceMillis, departure,
+                departedAtMillis, readersUntilMillis, backlogs, FrozenMap.with(verdicts, node, verdict), sentMillis);
     }
 
     public Reported withDegradedSince(long millis) {
         return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, millis, departure,
-                departedAtMillis, readersUntilMillis, backlogs);
+                departedAtMillis, readersUntilMillis, backlogs, verdicts, verdictSentMillis);
     }
 }

@@ -9,6 +9,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
 import java.util.Map;
@@ -17,15 +18,15 @@ import pgreplica.harness.HarnessException;
 import pgreplica.harness.Trees;
 
 /**
- * Chromium without a window, through its ChromeDriver, which speaks the WebDriver protocol. It reaches 127.0.0.1 and
- * nothing else.
+ * Chromium without a window, through its ChromeDriver, which speaks the WebDriver protocol. It reaches the hosts that
+ * it was started for, and nothing else.
  */
 public final class Browser implements AutoCloseable {
     private static final Duration LIMIT = Duration.ofSeconds(60);
     private static final Pattern STARTED = Pattern.compile("successfully on port (\\d+)");
     private static final List<String> ARGUMENTS = List.of("--headless", "--no-first-run", "--disable-gpu",
             "--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync",
-            "--disable-default-apps", "--hide-scrollbars", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+            "--disable-default-apps", "--hide-scrollbars",
             // Tests run as root, for whom Chromium has no sandbox. The pages are our own.
             "--no-sandbox", "--disable-dev-shm-usage");
 
@@ -47,10 +48,14 @@ public final class Browser implements AutoCloseable {
     }
 
     public static Browser start() {
+        return start(List.of("127.0.0.1"));
+    }
+
+    public static Browser start(List<String> hosts) {
         try {
             var browser = new Browser();
             try {
-                browser.begin();
+                browser.begin(hosts);
                 return browser;
             } catch (IOException | RuntimeException failure) {
                 browser.close();
@@ -61,14 +66,16 @@ public final class Browser implements AutoCloseable {
         }
     }
 
-    private void begin() throws IOException {
+    private void begin(List<String> hosts) throws IOException {
+        var arguments = new ArrayList<>(ARGUMENTS);
+        arguments.add("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE " + String.join(", EXCLUDE ", hosts));
         var said = new StringBuilder();
         var output = driver.inputReader(StandardCharsets.UTF_8);
         for (var line = output.readLine(); line != null; line = output.readLine()) {
             var started = STARTED.matcher(line);
             if (started.find()) {
                 session = "http://127.0.0.1:" + started.group(1) + "/session";
-                var options = Map.of("args", ARGUMENTS);
+                var options = Map.of("args", arguments);
                 var wanted = Map.of("goog:chromeOptions", options, "goog:loggingPrefs", Map.of("performance", "ALL"));
                 var begun = Json.object(ask("", Map.of("capabilities", Map.of("alwaysMatch", wanted))));
                 session += "/" + begun.get("sessionId");
@@ -87,6 +94,12 @@ public final class Browser implements AutoCloseable {
     public void resize(int width, int height) {
         command("Emulation.setDeviceMetricsOverride",
                 Map.of("width", width, "height", height, "deviceScaleFactor", 1, "mobile", true));
+    }
+
+    /** Shows pages as to somebody who prefers dark colours, or light ones. */
+    public void prefer(boolean dark) {
+        command("Emulation.setEmulatedMedia",
+                Map.of("features", List.of(Map.of("name", "prefers-color-scheme", "value", dark ? "dark" : "light"))));
     }
 
     /** Runs the body of a JavaScript function and returns its result, which may be a promise. */

@@ -31,7 +31,7 @@ final class Actions {
                 case Action.Send(_, var envelope) -> switch (envelope.message()) {
                     case PeerMessage.Raft(Message.AppendRequest request) -> !request.entries().isEmpty();
                     case PeerMessage.Raft(Message.AppendReply _), PeerMessage.Raft(Message.PreVoteRequest _),
-                            PeerMessage.Raft(Message.PreVoteReply _), PeerMessage.Status _ ->
+                            PeerMessage.Raft(Message.PreVoteReply _), PeerMessage.Status _, PeerMessage.Verdict _ ->
                         false;
                     default -> true;
                 };
@@ -52,6 +52,8 @@ final class Actions {
         switch (action) {
             case Action.PersistBallot _, Action.PersistEntries _, Action.PersistLog _, Action.PersistInstance _ ->
                 store(draft, index, action);
+            // No decision depends on a verdict.
+            case Action.Send(_, var envelope) when envelope.message() instanceof PeerMessage.Verdict -> {}
             case Action.Send(var to, var envelope) -> send(draft, index, draft.machine.index(to), envelope);
             case Action.SetLease lease -> lease(draft, index, lease);
             case Action.Seal(var term) -> draft.enqueue(new Item.Sealing(index, term));

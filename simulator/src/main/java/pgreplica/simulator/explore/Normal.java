@@ -81,6 +81,7 @@ final class Normal {
             Map.entry("Reported.publishAtMillis", new Rule.Fixed(TIMEOUT)),
             Map.entry("Reported.degradedSinceMillis", new Rule.Zero()),
             Map.entry("Backlog.sinceMillis", new Rule.Zero()),
+            Map.entry("Reported.verdictSentMillis", new Rule.Zero()),
             Map.entry("Reported.departedAtMillis", new Rule.Zero()),
             Map.entry("Reported.readersUntilMillis", new Rule.Zero()),
             Map.entry("KeptSlots.atMillis", new Rule.Fixed(0)),
@@ -244,6 +245,7 @@ final class Normal {
             case "NodeStatus.quorumMode" -> (_, _) -> false;
             case "Reported.backlogs" -> (_, _) -> List.of();
             case "KeptSlots.phase" -> (_, _) -> Observation.Phase.DOWN;
+            case "Reported.verdicts" -> (_, _) -> FrozenMap.empty();
             case "Syncing.lags", "Prepared.logins", "Prepared.triedAt", "NodeStatus.logins" ->
                 (_, _) -> FrozenMap.empty();
             case "KeptSlots.names" -> (_, _) -> List.of();

@@ -5,6 +5,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Set;
+import pgreplica.node.message.SyncWish;
 
 /** A kind of test that may catch a planted bug, and how it is run against one. */
 enum Net {
@@ -41,6 +42,16 @@ enum Net {
         @Override
         List<String> command(Set<String> modules, String rule, Path program, boolean brief) {
             return List.of("pgreplica.simulator.Main", "sim", "--seeds", brief ? "20" : "500");
+        }
+    },
+    /** What the nodes say of a failover, against the failover. */
+    VERDICT {
+        @Override
+        List<String> command(Set<String> modules, String rule, Path program, boolean brief) {
+            var test = "pgreplica.simulator.VerdictTest";
+            return List.of("pgreplica.simulator.mutants.TestRun",
+                    test + "#comesTrue(" + test + "$Layout, " + SyncWish.Mode.class.getName() + ", " + test
+                            + "$Trouble)");
         }
     },
     /** The directed searches of whole clusters that would find the mutant's rule missing. */
