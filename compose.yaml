@@ -14,6 +14,7 @@ x-node: &node
     password: {condition: service_completed_successfully}
   environment:
     POSTGRES_PASSWORD_FILE: /demo/password
+    PGREPLICA_SECRET: /demo/secret
     PGREPLICA_NODES: pg-0,pg-1,pg-2
 
 services:
@@ -32,10 +33,16 @@ services:
     hostname: pg-2
     ports: ["127.0.0.1:8010:8008"]
     volumes: ["pg-2:/var/lib/postgresql/data", "password:/demo:ro"]
-  # Gives the user postgres a random password at the first start.
+  # Gives the user postgres a random password at the first start, and the cluster a random secret.
   password:
     image: postgres:17-trixie
-    entrypoint: ["sh", "-c", "umask 077; test -s /demo/password || openssl rand -hex 16 >/demo/password"]
+    entrypoint:
+      - sh
+      - -ec
+      - |
+        umask 077
+        test -s /demo/password || openssl rand -hex 16 >/demo/password
+        test -s /demo/secret || openssl rand -hex 32 >/demo/secret
     network_mode: none
     volumes: ["password:/demo"]
 

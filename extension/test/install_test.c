@@ -252,13 +252,16 @@ given(const char *text)
 static void
 test_secret(void)
 {
-	char *secret = pgr_secret_new();
+	char *secret = pgr_secret_new(0xC0FFEE);
 	uint64 system_identifier = 0;
 	int major = 0;
+	uint32 trust = 0;
 
+	CHECK(pgr_secret_trust(secret, &trust) && trust == 0xC0FFEE);
+	CHECK(!pgr_secret_trust("a secret of our own", &trust));
 	CHECK(pgr_secret_facts(secret, &major, &system_identifier));
 	CHECK(major == PG_VERSION_NUM / 10000 && system_identifier == GetSystemIdentifier());
-	CHECK(strcmp(secret, pgr_secret_new()) != 0);
+	CHECK(strcmp(secret, pgr_secret_new(0xC0FFEE)) != 0);
 	CHECK(strcmp(given(psprintf(" %.30s\r\n%s\r\n", secret, secret + 30)), secret) == 0);
 	CHECK(says(given(pnstrdup(secret, strlen(secret) - 1)), "the secret is not complete"));
 	CHECK(says(given(pnstrdup(secret, 40)), "the secret is not complete"));

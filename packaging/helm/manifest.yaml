@@ -4,5 +4,9 @@ fullnameOverride: pg
 existingSecret: pg
 application:
   enabled: false
+# So the NetworkPolicy closes only the Raft port.
 networkPolicy:
-  enabled: false
+  clients: []
+  monitoring: []
+  extraIngress:
+    - ports: [{port: 5432}, {port: 8008}]

@@ -6,6 +6,23 @@
 #
 # In the repository, ./dev chart --write renders this file from packaging/helm.
 ---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: pg
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: pg}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 5432}, {port: 7432}]
+      from:
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: pg}
+    - ports:
+      - port: 5432
+      - port: 8008
+---
 # A drain leaves a majority.
 apiVersion: policy/v1
 kind: PodDisruptionBudget

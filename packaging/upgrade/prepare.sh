@@ -100,6 +100,20 @@ find_nodes() {
     done
 }
 
+# The servers that the steps start run without pg_replica, so TLS has what it gives a node by default. The logins to
+# them get the nodes' default options (extension/src/remote/conninfo.c).
+note_tls() {
+    TLS=''
+    [ "$(ask 'show ssl')" = on ] || return 0
+    TLS='-c ssl=on'
+    if [ "$(ask 'show ssl_cert_file')" -ef "$OLD_STATE/tls.pem" ]; then
+        install -m 600 "$OLD_STATE/tls.pem" tls.pem
+        TLS+=" -c ssl_cert_file='$WORK/tls.pem' -c ssl_key_file='$WORK/tls.pem'"
+    fi
+    [[ $OPTIONS =~ sslmode|sslrootcert=system|gssencmode=require ]] ||
+        OPTIONS="sslmode=require sslrootcert=/dev/null/none ${PASSFILE:+channel_binding=require} $OPTIONS"
+}
+
 note_facts() {
     local name
     NODE=$(ask 'show pg_replica.node_name') ROLE=$(ask 'show pg_replica.replication_user')
@@ -117,7 +131,9 @@ note_facts() {
     done
     make_marked "$WORK" 700
     cd "$WORK" || exit 1
-    for name in PGHOST PGPORT NODE ROLE PASSFILE OPTIONS WAL_LEVEL OLD_STATE LIBRARIES PEERS STANDBYS NODES NEW_WAL; do
+    note_tls
+    for name in PGHOST PGPORT NODE ROLE PASSFILE OPTIONS TLS WAL_LEVEL OLD_STATE LIBRARIES PEERS STANDBYS NODES \
+        NEW_WAL; do
         printf 'export %s=%q\n' "$name" "${!name}"
     done | put facts
 }

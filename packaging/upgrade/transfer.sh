@@ -93,7 +93,7 @@ start_read_only() {
     stop_helpers
     "$NEW_BIN/pg_ctl" -s -D "$NEW_CONFIG" -l serving.log start -o "-c shared_preload_libraries='$LIBRARIES' \
         -c cluster_name=$1 -c archive_mode=off -c wal_level=$WAL_LEVEL -c hot_standby=on -c wal_log_hints=on \
-        -c primary_conninfo= -c restore_command= -c track_activities=on ${2:-}" 9>&- ||
+        -c primary_conninfo= -c restore_command= -c track_activities=on ${TLS:-} ${2:-}" 9>&- ||
         refuse "PostgreSQL $NEW does not start: $(tail -n 5 serving.log)"
 }
 

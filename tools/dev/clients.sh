@@ -108,6 +108,7 @@ clients() {
     # One class at a time, so that no other test runs during the measurement.
     cluster_tests -Dcluster.forks=1 -Dpgreplica.speed=true "${properties[@]}" \
         -Dtest='DriversTest,ExporterTest,ClientRecipesTest,HaproxyRecipesTest,FollowPrimary*Test,HttpLibrariesTest'
+    cluster_tests "${properties[@]}" -Dtest=ReadmeClientsTest
     commits_in_doubt "${properties[@]}"
     if [ "$EUID" = 0 ] && (servers 17 >/dev/null); then
         quiet_maven -f clients/debezium/pom.xml dependency:build-classpath -Dmdep.outputFile="$work/debezium"

@@ -41,14 +41,13 @@ application:
 # as the superuser, in the application's database.
 initScripts: {}
 
+# The nodes encrypt all traffic between them. Without existingSecret, each makes a certificate for itself.
 tls:
-  # Encrypts all traffic between the nodes. Without existingSecret, each node makes a certificate for itself.
-  betweenNodes: false
   # A Secret with tls.crt, tls.key and ca.crt. The certificate is for *.FULLNAME-nodes.NAMESPACE.svc, and for the names
   # that clients use. The servers load a renewed one by themselves.
   existingSecret: ""
   # With that Secret: connections without TLS are refused, and the nodes verify each other's certificate.
-  # With betweenNodes: the nodes demand TLS of each other. A running cluster needs one upgrade with false first.
+  # To add the Secret to a running cluster, upgrade with false first.
   required: true
 
 # WAL archiving and scheduled backups, into the stanza NAMESPACE_FULLNAME. The image needs pgBackRest.

@@ -34,6 +34,7 @@ configure() {
     provide_image "$engine"
     echo 'networks: {default: {ipam: {config: [{subnet: 10.39.0.0/23, ip_range: 10.39.1.0/24, gateway: 10.39.0.1}]}}}' \
         >network.yaml
+    echo 'services: {secret: {image: "pg_replica:17"}}' >>network.yaml
     overrides=(-f network.yaml "$@")
     mkdir volumes
     for node in "${NODES[@]}"; do ln -s "$DISKS/$engine/lib/docker/volumes/pg_replica_$node/_data" "volumes/$node"; done

@@ -17,7 +17,6 @@ application:
   existingSecret: ""
 initScripts: {}
 tls:
-  betweenNodes: false
   existingSecret: ""
   required: true
 backup:

@@ -62,9 +62,4 @@
 {{- if ne $has (not (not $.Values.witness)) -}}
 {{- fail (printf "witness cannot be changed: the cluster %s was installed with witness: %t" $name $has) -}}
 {{- end -}}
-{{- /* The first new pod would demand TLS of a primary that has none, and the rolling update would stop there. */ -}}
-{{- $tls := regexMatch "PGREPLICA_ENCRYPT|\"ssl=(on|true)\"" (toJson .spec.template.spec.containers) -}}
-{{- if and $.Values.tls.betweenNodes $.Values.tls.required (not $tls) -}}
-{{- fail "tls.betweenNodes: the cluster runs without TLS, so upgrade with tls.required=false, and then with true" -}}
-{{- end -}}
 {{- end -}}

@@ -8,7 +8,7 @@ pg_replica_packages: []
 pg_replica_sync_mode: null
 pg_replica_settings: {}
 pg_replica_hba: null
-pg_replica_encrypt: false
+pg_replica_encrypt: null
 pg_replica_restart: true
 pg_replica_timeout: 600
 

@@ -37,8 +37,8 @@ argument_specs:
         type: list
         elements: str
       pg_replica_encrypt:
-        description: Whether to encrypt all traffic between the nodes. A host without its own certificate gets one.
-        type: bool
+        description: Has no effect, because the nodes encrypt their traffic. A false value gets a warning.
+        type: raw
       pg_replica_restart:
         description: Whether to do a rolling restart when a package or setting needs one, and to upgrade PostgreSQL.
         type: bool

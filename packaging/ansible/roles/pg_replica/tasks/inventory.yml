@@ -20,7 +20,7 @@
         {{ ('%s=[%s]:%s' if ':' in pg_replica_address else '%s=%s:%s')
            | format(__pg_replica_name, pg_replica_address, pg_replica_port) }}
       address: "{{ pg_replica_address }}:{{ pg_replica_port }}"
-      witness: "{{ pg_replica_witness | bool }}"
+      witness: "{{ pg_replica_witness | string | trim | lower in __pg_replica_true }}"
       settings: "{{ pg_replica_node_settings or {} }}"
       shared: >-
         {{ (pg_replica_settings or {})

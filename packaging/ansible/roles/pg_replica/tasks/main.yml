@@ -76,9 +76,12 @@
       ansible.builtin.include_tasks: replace_server.yml
       when: __pg_replica_may_join and not __pg_replica_server.is_member and __pg_replica_server.is_outdated
 
-    - name: Prepare encryption
-      ansible.builtin.import_tasks: encrypt.yml
-      when: pg_replica_encrypt | bool and inventory_hostname in __pg_replica_managed
+    - name: Warn of a wish for clear text
+      ansible.builtin.debug:
+        msg: "WARNING: pg_replica_encrypt: false has no effect. The nodes encrypt their traffic. Remove the variable."
+      when:
+        - inventory_hostname == ansible_play_hosts | first
+        - pg_replica_encrypt is not none and pg_replica_encrypt | string | trim | lower not in __pg_replica_true
 
     - name: Set up TLS
       ansible.builtin.import_tasks: tls.yml

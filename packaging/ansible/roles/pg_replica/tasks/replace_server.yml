@@ -18,6 +18,15 @@
       ansible.builtin.systemd:
         name: "{{ __pg_replica_service }}"
         state: restarted
+      register: __pg_replica_new_start
+      ignore_errors: true
+
+    - name: Stop if the server has not started
+      ansible.builtin.fail:
+        msg: >-
+          {{ __pg_replica_new_start.msg | trim }} The server's log says why. After an upgrade from pg_replica 1.8.0,
+          that can be the step "encrypt first": see "TLS" in ansible.md.
+      when: __pg_replica_new_start is failed
 
     - name: Stop if a package was not installed
       ansible.builtin.fail:

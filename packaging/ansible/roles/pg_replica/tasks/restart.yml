@@ -16,7 +16,7 @@
     msg: >-
       {{ 'The upgrade of the packages on ' ~ __pg_replica_outdated | join(', ') if __pg_replica_outdated
          else 'A package or setting' }} waits for a rolling restart.
-  changed_when: ansible_check_mode and pg_replica_restart | bool
+  changed_when: ansible_check_mode and __pg_replica_restarts
   when:
     - not __pg_replica_may_restart and __pg_replica_state.state == 'primary'
     - __pg_replica_needs_restart or __pg_replica_outdated | length > 0

@@ -6,33 +6,20 @@ __pg_replica_nodes: "{{ __pg_replica_managed | map('extract', hostvars, '__pg_re
 __pg_replica_data_nodes: "{{ __pg_replica_nodes | rejectattr('witness') | list }}"
 __pg_replica_list: "{{ __pg_replica_nodes | map(attribute='entry') | join(', ') }}"
 __pg_replica_newline: "\n"
+# What the validation of the role's variables takes for true. The filter "bool" takes fewer.
+__pg_replica_true: ["true", "t", "yes", "y", "on", "1", "1.0"]
+__pg_replica_restarts: "{{ pg_replica_restart | string | trim | lower in __pg_replica_true }}"
 
 # The settings that each server gets by itself (tasks/tls.yml).
 __pg_replica_tls_names: [ssl_cert_file, ssl_key_file, pg_replica.conninfo_options, pg_replica.raft_tls]
 # A witness has no clients, so it may lack the certificate unless the nodes verify each other.
 __pg_replica_shares_tls: >-
-  {{ not __pg_replica_node.witness or pg_replica_encrypt | bool
+  {{ not __pg_replica_node.witness
      or 'pg_replica.conninfo_options' in __pg_replica_node.shared | combine(__pg_replica_node.settings) }}
-__pg_replica_listed_tls: >-
+__pg_replica_tls_settings: >-
   {{ __pg_replica_node.shared | dict2items
      | selectattr('key', 'in', __pg_replica_tls_names if __pg_replica_shares_tls else ['pg_replica.raft_tls']) | list
      + __pg_replica_node.settings | dict2items | selectattr('key', 'in', __pg_replica_tls_names) | list }}
-__pg_replica_tls_settings: >-
-  {{ __pg_replica_listed_tls + (__pg_replica_added_tls | dict2items if pg_replica_encrypt | bool else []) }}
-
-# What pg_replica_encrypt adds to them (tasks/encrypt.yml). Options that verify the other node already stay.
-__pg_replica_self_signed: {ssl_cert_file: /var/lib/postgresql/node.crt, ssl_key_file: /var/lib/postgresql/node.key}
-__pg_replica_listed_values: "{{ __pg_replica_listed_tls | rejectattr('value', 'none') | list | items2dict }}"
-__pg_replica_needs_certificate: >-
-  {{ 'ssl_cert_file' not in __pg_replica_listed_values and not __pg_replica_encryption.query_result[0].has_certificate }}
-__pg_replica_options: >-
-  {{ __pg_replica_listed_values.get('pg_replica.conninfo_options', __pg_replica_encryption.query_result[0].options) }}
-__pg_replica_added_tls: >-
-  {{ {'pg_replica.raft_tls': 'on',
-      'pg_replica.conninfo_options': __pg_replica_options
-        if __pg_replica_options is search('sslmode *= *.?verify|channel_binding *= *.?require')
-        else (__pg_replica_options ~ ' sslmode=require channel_binding=require') | trim}
-     | combine(__pg_replica_self_signed if __pg_replica_needs_certificate else {}) }}
 
 # The packages (tasks/install.yml). apt prints "Inst NAME [OLD VERSION]" for one that it would replace.
 __pg_replica_postgresql: postgresql-{{ pg_replica_postgresql_version }}
@@ -46,7 +33,7 @@ __pg_replica_is_outdated: "{{ __pg_replica_postgresql in __pg_replica_replaced }
 # The servers as this run found them, and what it does with them (tasks/main.yml).
 __pg_replica_server: "{{ __pg_replica_probe.query_result[0] }}"
 __pg_replica_may_join: "{{ not ansible_check_mode and __pg_replica_absent | length == 0 }}"
-__pg_replica_may_restart: "{{ __pg_replica_may_join and pg_replica_restart | bool }}"
+__pg_replica_may_restart: "{{ __pg_replica_may_join and __pg_replica_restarts }}"
 __pg_replica_joins: "{{ __pg_replica_may_join and __pg_replica_members | length < __pg_replica_hosts | length }}"
 __pg_replica_upgrades: "{{ __pg_replica_may_restart and __pg_replica_outdated | length > 0 }}"
 __pg_replica_managed: "{{ __pg_replica_hosts if __pg_replica_may_join else __pg_replica_members }}"

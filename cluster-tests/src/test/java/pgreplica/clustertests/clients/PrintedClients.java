@@ -50,10 +50,12 @@ public final class PrintedClients implements AutoCloseable {
     private static final Path RECIPES = Path.of(System.getProperty("user.dir")).resolveSibling("clients/recipes");
     private static final String TRANSACTION_POOL = "PgBouncer without errors";
     private static final String DRIVERS = System.getProperty("pgreplica.drivers");
-    /** Only the clients with the Java library use TLS, because all log in at once and share the nodes' processors. */
-    private static final String REQUIRE_TLS = "&sslmode=require";
 
     private final Cluster cluster;
+    /**
+     * For measurements only the clients with the Java library use TLS: all log in at once, on the nodes' processors.
+     */
+    private final boolean measures;
     private final Path directory;
     private final String password;
     private final List<Integer> ports;
@@ -63,8 +65,13 @@ public final class PrintedClients implements AutoCloseable {
     private final ScheduledExecutorService threads = Executors.newScheduledThreadPool(4);
 
     public PrintedClients(Cluster cluster) throws IOException {
+        this(cluster, true);
+    }
+
+    PrintedClients(Cluster cluster, boolean measures) throws IOException {
         this.cluster = cluster;
-        directory = Files.createDirectory(cluster.blueprint().home().resolve("clients"));
+        this.measures = measures;
+        directory = Files.createTempDirectory(cluster.blueprint().home(), "clients");
         Account.forServers().own(directory);
         password = cluster.blueprint().passwords().application();
         ports = Ports.reserve(4, cluster.blueprint().home());
@@ -76,7 +83,7 @@ public final class PrintedClients implements AutoCloseable {
 
     /** Returns the names of the clients. The database needs the extension. */
     List<String> start(Library... libraries) throws IOException {
-        Jdbc.offerTls(cluster);
+        if (measures) Jdbc.offerTls(cluster);
         for (var library : libraries) {
             switch (library) {
                 case NONE -> startWithoutLibrary();
@@ -100,7 +107,7 @@ public final class PrintedClients implements AutoCloseable {
         client("pgx", "env", urlFor("pgx"), System.getProperty("pgreplica.pgx"));
         pdo();
         var without = blocks(JAVA_README, "JDBC without the library");
-        hikari("JDBC with socketTimeout=3", without.get(1) + "&sslmode=disable", without.get(2));
+        hikari("JDBC with socketTimeout=3", without.get(1) + sslmode("disable"), without.get(2));
     }
 
     /** Returns the names of all clients so far. */
@@ -109,15 +116,15 @@ public final class PrintedClients implements AutoCloseable {
         pgbouncer("PgBouncer behind HAProxy", blocks("proxies.md", "PgBouncer").stream()
                 .map(block -> block.replace("5000", ports.getFirst().toString())).toList(), ports.get(1));
         asyncpg(withAddresses(blocks(PYTHON_README, "asyncpg without the library").getFirst()));
-        hikari("JDBC through HAProxy", blocks(JAVA_README, "JDBC without the library").getFirst() + "&sslmode=disable",
+        hikari("JDBC through HAProxy", blocks(JAVA_README, "JDBC without the library").getFirst() + sslmode("disable"),
                 "");
         if (NODE != null) postgresJs();
         return List.copyOf(names);
     }
 
     private void startWithJavaLibrary() throws IOException {
-        jdbc(blocks("JDBC").get(3) + REQUIRE_TLS);
-        hikari("HikariCP", blocks("JDBC").get(3) + REQUIRE_TLS, "");
+        jdbc(blocks("JDBC").get(3) + sslmode("require"));
+        hikari("HikariCP", blocks("JDBC").get(3) + sslmode("require"), "");
         spring();
     }
 
@@ -128,6 +135,22 @@ public final class PrintedClients implements AutoCloseable {
         python("libpq", printed.getFirst());
         asyncpg(printed.get(1));
         return List.copyOf(names);
+    }
+
+    /** Starts a program as {@link HttpLibrariesTest} has them, and returns the names of its writers. */
+    List<String> startWriters(String driver, List<String> program) throws IOException {
+        var command = new ArrayList<>(List.of("env", "PYTHONDONTWRITEBYTECODE=1", urlFor(driver)));
+        command.addAll(program);
+        run(driver, command);
+        var log = directory.resolve(driver + ".log").toString();
+        var line = Await.value("the program names its writers", LIMIT,
+                () -> Exec.attempt(List.of("sed", "-n", "s/^writers //p", log)).output().lines().findFirst(),
+                this::logs);
+        return List.of(line.split(" "));
+    }
+
+    private String sslmode(String mode) {
+        return measures ? "&sslmode=" + mode : "";
     }
 
     private String urlFor(String driver) {
@@ -175,7 +198,7 @@ public final class PrintedClients implements AutoCloseable {
         client("Spring Boot", System.getProperty("java.home") + "/bin/java", "-XX:TieredStopAtLevel=1", "-cp",
                 libraries + ":" + Path.of("target/test-classes").toAbsolutePath(),
                 "org.springframework.boot.SpringApplication", "--spring.config.location=file:" + properties,
-                "--spring.datasource.hikari.data-source-properties.sslmode=require",
+                "--spring.datasource.hikari.data-source-properties.sslmode=" + (measures ? "require" : "prefer"),
                 "--spring.main.sources=org.springframework.boot.autoconfigure.jdbc.DataSourceAutoConfiguration,"
                         + SpringWriter.class.getName());
     }
@@ -337,7 +360,10 @@ public final class PrintedClients implements AutoCloseable {
         var command = new ArrayList<>(List.of("timeout", "--kill-after=1", String.valueOf(SECONDS)));
         command.addAll(program);
         programs.add(
-                Exec.builder(command, Map.of("PGPASSWORD", password, "PGSSLMODE", "disable")).redirectErrorStream(true)
+                Exec.builder(command,
+                        measures ? Map.of("PGPASSWORD", password, "PGSSLMODE", "disable")
+                                : Map.of("PGPASSWORD", password))
+                        .redirectErrorStream(true)
                         .redirectOutput(directory.resolve(name + ".log").toFile()).start());
     }
 

@@ -3,7 +3,6 @@ package pgreplica.clustertests.install;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P12;
-import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 
@@ -14,8 +13,6 @@ import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Machine;
-import pgreplica.clustertests.support.Readme;
-import pgreplica.harness.Await;
 
 /** The section "TLS" of ansible.md. A certificate is recognized by its organization. */
 @Tag("cluster")
@@ -40,43 +37,36 @@ class AnsibleTlsTest extends OnAnsibleHosts {
 
         succeeds(playbook);
 
-        for (var line : Readme.installation().settings()) {
-            var setting = line.replace("'", "").split(" = ");
-            assertThat(onAll("show " + setting[0])).containsOnly(setting[1]);
-        }
-        raftIsEncrypted();
+        assertThat(onAll("show pg_replica.http_listen")).containsOnly("*:8008");
+        replicationIsEncrypted();
     }
 
-    /** The founder has a certificate that the inventory does not name, db2 has Debian's, and the witness no TLS. */
+    /** The founder has a certificate that the inventory does not name, db2 has Debian's, and the witness none. */
     @Test
     @Guards({P11, P12})
-    void oneSwitchEncryptsAClusterAndKeepsACertificateThatIsThere() throws IOException {
-        var configure = "set -e; set_to() { pg_conftool 15 main set \"$@\"; }; set_to ssl %s;"
-                + " set_to ssl_cert_file /etc/ssl/%2$s.crt; set_to ssl_key_file /etc/ssl/%2$s.key;"
-                + " pg_ctlcluster 15 main reload";
-        asRoot(machines.get(1), "cd /etc/ssl && mv db2.crt snakeoil.crt && mv db2.key snakeoil.key");
-        asRoot(machines.get(0), configure.formatted("on", "db1"));
-        asRoot(machines.get(1), configure.formatted("on", "snakeoil"));
-        asRoot(machines.get(2), configure.formatted("off", "none"));
-        edit("    db3:\n", printedYaml(1));
-        edit("    pg_replica_settings:\n", "    pg_replica_encrypt: true\n    pg_replica_settings:\n");
+    void noVariableIsNeededAndACertificateThatIsThereStays() throws IOException {
+        var configure = "set -e; set_to() { pg_conftool 15 main set \"$@\"; }; set_to ssl on;"
+                + " set_to ssl_cert_file /etc/ssl/%s; set_to ssl_key_file /etc/ssl/%s; pg_ctlcluster 15 main reload";
+        asRoot(machines.get(1), "cd /etc/ssl && mv db2.crt ssl-cert-snakeoil.pem && mv db2.key ssl-cert-snakeoil.key");
+        asRoot(machines.get(0), configure.formatted("db1.crt", "db1.key"));
+        asRoot(machines.get(1), configure.formatted("ssl-cert-snakeoil.pem", "ssl-cert-snakeoil.key"));
+        asRoot(machines.get(2),
+                "sed -i '/^ssl/d' /etc/postgresql/15/main/postgresql.conf; pg_ctlcluster 15 main reload");
+        edit("    db3:\n", printedYaml(1).replace("true", "y"));
+        edit("    pg_replica_settings:\n", "    pg_replica_encrypt: false\n    pg_replica_settings:\n");
 
-        succeeds(playbook);
+        assertThat(succeeds(playbook)).containsOnlyOnce("pg_replica_encrypt: false has no effect");
 
-        assertThat(onAll("show ssl_cert_file")).containsExactly("/etc/ssl/db1.crt", "/var/lib/postgresql/node.crt",
-                "/var/lib/postgresql/node.crt");
-        assertThat(onAll("show pg_replica.conninfo_options")).containsOnly("sslmode=require channel_binding=require");
-        assertThat(sql(primary(), "select bool_and(ssl) from pg_stat_replication join pg_stat_ssl using (pid)"))
-                .isEqualTo("t");
-        raftIsEncrypted();
+        assertThat(states()).endsWith("db3 witness");
+        assertThat(onAll("select regexp_replace(current_setting('ssl_cert_file'), '.*/', '')"))
+                .containsExactly("db1.crt", "tls.pem", "tls.pem");
+        replicationIsEncrypted();
         anotherRunChangesNothing();
     }
 
-    private void raftIsEncrypted() {
-        Await.condition("all Raft connections are encrypted", LIMIT,
-                () -> onAll("select string_agg(value, ' ') from pg_replica.check() where setting ~ '^Raft connection'")
-                        .stream().allMatch("TLSv1.3 TLSv1.3"::equals),
-                this::logs);
+    private void replicationIsEncrypted() {
+        assertThat(sql(primary(), "select bool_and(ssl) from pg_stat_replication join pg_stat_ssl using (pid)"))
+                .isEqualTo("t");
     }
 
     @Test
@@ -107,10 +97,8 @@ class AnsibleTlsTest extends OnAnsibleHosts {
 
     @Test
     @Guards(P11)
-    void aClusterWithoutTlsGetsItAndRenewsItsCertificates() throws IOException {
+    void aRunningClusterGetsCertificatesAndRenewsThem() throws IOException {
         addSetting(printedYaml(2).strip());
-        edit("    pg_replica_settings:\n", "    pg_replica_encrypt: true\n    pg_replica_settings:\n");
-        for (var host : machines) asRoot(host, "pg_conftool 15 main set ssl off && pg_ctlcluster 15 main reload");
         createClusterByHand();
         wrongFilesChangeNothing();
         for (var host : machines) issue(host, host.name(), "first");
@@ -118,7 +106,6 @@ class AnsibleTlsTest extends OnAnsibleHosts {
         succeeds(playbook);
 
         nodesVerifyEachOther("first");
-        raftIsEncrypted();
         assertThat(promotions()).as("the founding and one switchover").isEqualTo(2);
         assertThat(primary().attempt("postgres", "/",
                 "psql -c \"call pg_replica.set('ssl_cert_file', '/etc/ssl/nodes.crt')\"").output())
@@ -150,8 +137,7 @@ class AnsibleTlsTest extends OnAnsibleHosts {
         assertThat(onAll("show pg_replica.conninfo_options")).allMatch(it -> it.contains("verify-full"));
         assertThat(onAll("select type from pg_hba_file_rules"
                 + " where user_name = array[current_setting('pg_replica.replication_user')]")).containsOnly("hostssl");
-        assertThat(sql(primary(), "select bool_and(ssl) from pg_stat_replication join pg_stat_ssl using (pid)"))
-                .isEqualTo("t");
+        replicationIsEncrypted();
         for (var host : machines) serves(host, organization);
     }
 

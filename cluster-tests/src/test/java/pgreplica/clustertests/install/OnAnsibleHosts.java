@@ -52,7 +52,6 @@ abstract class OnAnsibleHosts extends OnMachines {
         Files.copy(built, shared.resolve(release).resolve("pg-replica.deb"));
         // Most tests begin with the role's defaults.
         inventory = printedInventory();
-        edit("    pg_replica_encrypt: true\n", "");
         edit("      pg_replica.http_listen: \"*:8008\"\n", "");
         edit("- hostssl app", "- host app");
         playbook = command("Create a cluster", 0);

@@ -114,7 +114,7 @@ class ReferenceTest {
                         () -> node.sql(String.join(" ", query)).values().toString());
             }
             for (var name : List.of("role_change_command", "health_check_command", "clone_command", "conninfo_options",
-                    "other_cluster")) {
+                    "other_cluster", "secret_file", "passfile", "state_dir")) {
                 assertThat(ask(node, "reference_monitor", "show pg_replica." + name).values()).hasSize(1);
                 assertThatThrownBy(() -> ask(node, "reference_user", "show pg_replica." + name))
                         .hasMessageContaining("pg_read_all_settings");
