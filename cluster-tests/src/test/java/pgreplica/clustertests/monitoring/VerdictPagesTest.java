@@ -13,6 +13,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Pages;
+import pgreplica.clustertests.upgrade.EncryptFirstTest;
 import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -153,12 +154,13 @@ class VerdictPagesTest {
     @Test
     @Tag("long")
     @Guards(P11)
-    void aStandbyOfAnOlderPrimarySaysThatItCannotTell() {
+    void aStandbyOfAnOlderPrimarySaysThatItCannotTell() throws IOException {
         try (var cluster = Cluster.of(3).untraced().create(); var pages = new Pages(cluster)) {
             cluster.install(FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER"));
             cluster.startAll();
             var former = cluster.awaitWhole().awaitPrimary();
             former.sql(EXTENSION);
+            EncryptFirstTest.encrypt(cluster);
             var upgraded = cluster.others(former).getFirst();
             cluster.install(ServerCopy.builtFor(upgraded.version()).orElseThrow());
             upgraded.restart();
