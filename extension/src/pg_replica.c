@@ -31,6 +31,7 @@
 #include "receiver/failover_slots.h"
 #include "receiver/first_segment.h"
 #include "receiver/gate.h"
+#include "receiver/hold.h"
 #include "receiver/incomplete_record.h"
 #include "receiver/recovery_target.h"
 #include "receiver/replay.h"
@@ -181,6 +182,7 @@ _PG_init(void)
 	pgr_first_segment_init();
 	pgr_incomplete_record_init();
 	pgr_replay_init();
+	pgr_hold_init();
 	pgr_stuck_replay_init();
 	pgr_former_limits_init();
 	pgr_shutdown_record_init();

@@ -209,11 +209,13 @@ pgr_find_setting(const char *name)
 #define PGR_WALRCV_IDENTIFY_VALUES conn, primary_tli
 #endif
 
-/* In the WAL receiver: leave if somebody asked for it. */
+/* In the WAL receiver and in the startup process: leave if somebody asked for it. */
 #if PG_VERSION_NUM >= 180000
 #define PgrWalReceiverInterrupts() CHECK_FOR_INTERRUPTS()
+#define PgrStartupInterrupts() ProcessStartupProcInterrupts()
 #else
 #define PgrWalReceiverInterrupts() ProcessWalRcvInterrupts()
+#define PgrStartupInterrupts() HandleStartupProcInterrupts()
 #endif
 
 /*

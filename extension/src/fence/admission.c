@@ -24,6 +24,7 @@
 #include "utils/syscache.h"
 
 #include "base/shared_text.h"
+#include "fence/confirmed.h"
 #include "fence/fence.h"
 #include "fence/listed_files.h"
 #include "fence/sync_readers.h"
@@ -259,6 +260,8 @@ authentication(Port *port, int status)
 		refuse_subscriber(name);
 	if (physical && nodes_role && is_of_a_receiver(name))
 		end_former_senders(name);
+	if (physical && is_of_a_receiver(name))
+		pgr_marks_begin();
 	if (am_walsender)
 		pgr_sync_enter(name);
 	else

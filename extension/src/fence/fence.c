@@ -25,6 +25,7 @@
 
 #include "base/hot.h"
 #include "fence/commit_token.h"
+#include "fence/confirmed.h"
 #include "fence/drain.h"
 #include "fence/fence.h"
 #include "fence/opening.h"
@@ -130,6 +131,7 @@ pgr_fence_init(void)
 	pgr_opening_init();
 	pgr_drain_init();
 	pgr_sleepers_init();
+	pgr_confirmed_init();
 	pgr_fence_functions_init();
 	RegisterXactCallback(transaction_event, NULL);
 	pgr_fence_subscription_init();

@@ -155,7 +155,9 @@ extern void pgr_wait_look(void);
 /* fence/reads.c */
 extern void pgr_reads_allow(bool allowed);
 extern bool pgr_reads_are_allowed(void);
+extern bool pgr_reads_must_wait(void);
 extern void pgr_reads_require(List *relations);
+extern void pgr_reads_require_function(Oid function);
 extern void pgr_reads_require_copy(CopyStmt *statement);
 
 /* fence/login.c */

@@ -151,8 +151,9 @@ pgr_http_look(PgrHttpFacts *facts)
 	facts->findings_age_ms = Max(pgr_now_ms() - checked_ms, 0);
 	look_at_worker(facts);
 	facts->stopping = is_stopping();
-	facts->reads_allowed = pgr_reads_are_allowed();
 	facts->keeps_readers = pgr_now_ms() < (int64) pg_atomic_read_u64(&pgr_worker->readers_until_ms);
+	/* During a failover readers wait for the next primary's mark, and the standby stays in the pools. */
+	facts->reads_allowed = facts->keeps_readers ? pgr_reads_are_allowed() : !pgr_reads_must_wait();
 	facts->excluded = !pgr_load_balance;
 	facts->recovering = RecoveryInProgress();
 	pgr_finding_get(PGR_FINDING_SESSIONS, why, sizeof(why));

@@ -11,6 +11,7 @@
 #include "assistant/login_trial.h"
 #include "base/clock.h"
 #include "base/text.h"
+#include "fence/confirmed.h"
 #include "fence/drain.h"
 #include "fence/fence.h"
 #include "fence/opening.h"
@@ -190,6 +191,7 @@ pgr_actions_resume(PgrLoop *loop)
 	PgrWork work = pgr_order_pending();
 
 	pgr_drain_set(0);
+	pgr_confirmed_vouch(false, false, false);
 	if (work == PGR_WORK_NONE)
 		return;
 	ereport(LOG, (errmsg("pg_replica restarts this server, then %s it: that was ordered before the node worker started",
@@ -352,6 +354,9 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 			break;
 		case PGR_ACTION_AllowReads:
 			pgr_reads_allow(action->AllowReads.allowed);
+			break;
+		case PGR_ACTION_Vouch:
+			pgr_confirmed_vouch(action->Vouch.for_standbys, action->Vouch.for_own_wal, action->Vouch.has_primary);
 			break;
 		case PGR_ACTION_FlushWal:
 			pgr_assistant_flush();

@@ -17,6 +17,7 @@
 #include "node/shutdown.h"
 #include "node/worker.h"
 #include "receiver/failover_slots.h"
+#include "receiver/hold.h"
 #include "restart/restart.h"
 #include "state/findings.h"
 
@@ -74,6 +75,8 @@ pgr_loop_tell_stream_failure(PgrLoop *loop)
 		strlcpy(why, "it waits for recovery_end_command", sizeof(why));
 	else if (!loop->seen.streaming && GetRecoveryPauseState() != RECOVERY_NOT_PAUSED)
 		strlcpy(why, "its replay is paused: SELECT pg_wal_replay_resume() there", sizeof(why));
+	else if (pgr_hold_age_ms() > pgr_election_timeout)
+		strlcpy(why, "its replay waits at a commit that too few standbys have confirmed", sizeof(why));
 	if (strcmp(why, told) == 0)
 		return;
 	strlcpy(told, why, sizeof(told));

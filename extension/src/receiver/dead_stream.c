@@ -11,6 +11,7 @@
 #include "replication/walreceiver.h"
 
 #include "base/clock.h"
+#include "fence/confirmed.h"
 #include "receiver/dead_stream.h"
 #include "receiver/gate.h"
 #include "remote/conninfo.h"
@@ -21,10 +22,11 @@
 static char last_status[PGR_STATUS_SIZE];
 static int64 last_ping_ms = 0;
 
+/* The answer also brings the next mark (fence/marks.c). */
 static bool
 is_ping_due(void)
 {
-	return pgr_now_ms() - last_ping_ms >= PING_EVERY_MS;
+	return pgr_now_ms() - last_ping_ms >= PING_EVERY_MS || pg_atomic_read_u32(&pgr_confirmed->asks) != 0;
 }
 
 const char *
@@ -38,6 +40,7 @@ pgr_dead_stream_ping(const char *message, int length)
 	if (!is_ping_due())
 		return message;
 	last_ping_ms = pgr_now_ms();
+	pg_atomic_write_u32(&pgr_confirmed->asks, 0);
 	memcpy(ping, message, PGR_STATUS_SIZE);
 	ping[PGR_STATUS_SIZE - 1] = 1;
 	if (pg_atomic_read_u64(&pgr_gate->pinged_ms) == 0)

@@ -14,6 +14,7 @@
 #include "base/process.h"
 #include "remote/conninfo.h"
 #include "receiver/gate.h"
+#include "receiver/hold.h"
 #include "receiver/replay.h"
 #include "state/findings.h"
 #include "state/shared_memory.h"
@@ -74,6 +75,7 @@ pgr_gate_close(void)
 		return;
 	pg_atomic_fetch_add_u64(&pgr_gate->epoch, 1);
 	pg_memory_barrier();
+	pgr_hold_end();
 	end_old_connection();
 	pgr_finding_set(PGR_FINDING_UPSTREAM, "");
 	/* The slot sync worker may wait for a host that never answers, and would not ask the new primary. */
@@ -150,7 +152,7 @@ pgr_gate_note_contact(const char *node, bool connected)
 		return;
 	kept_in = epoch;
 	kept_at = pg_atomic_read_u64(&WalRcv->writtenUpto);
-	if (pgr_replay_waits_for_wal())
+	if (pgr_replay_waits_for_wal() || pgr_hold_age_ms() >= 0)
 		connect_anew();
 }
 

@@ -31,6 +31,7 @@
 #include "receiver/dead_stream.h"
 #include "receiver/failover_slots.h"
 #include "receiver/gate.h"
+#include "receiver/hold.h"
 #include "receiver/room.h"
 #include "restart/restart.h"
 #include "settings/settings.h"
@@ -66,6 +67,8 @@ leave_if_closed(void)
 {
 	if (!was_closed())
 		return;
+	/* This process may have taken a mark after the node worker ended the hold.  It has flushed nothing since. */
+	pgr_hold_end();
 	ereport(FATAL,
 			(errcode(ERRCODE_ADMIN_SHUTDOWN), errmsg("pg_replica ended streaming from node \"%s\"", my_upstream.node),
 			 errdetail("This is normal in an election or a switchover. Only the WAL receiver ends.")));
@@ -466,6 +469,7 @@ gate_startstreaming(WalReceiverConn *conn, const WalRcvStreamOptions *options)
 	if (!streams)
 		return false;
 	leave_if_past_fork();
+	pgr_hold_stream_begins();
 	pgr_dead_stream_heard();
 	pg_atomic_write_u32(&pgr_gate->streaming_pid, MyProcPid);
 	pg_atomic_write_u64(&pgr_gate->streaming_epoch, my_epoch);
@@ -505,6 +509,24 @@ gate_send(WalReceiverConn *conn, const char *buffer, int nbytes)
 	leave_if_closed();
 	(original.walrcv_send)(conn, buffer, nbytes);
 	pg_atomic_exchange_u32(&pgr_gate->sender_pid, 0);
+	pgr_hold_wake();
+}
+
+static int
+receive_all_but_marks(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
+{
+	int length;
+	bool was_mark;
+
+	do
+	{
+		length = (original.walrcv_receive)(conn, buffer, wait_fd);
+		was_mark = length > 0 && pgr_hold_take_mark(*buffer, length);
+		leave_if_closed();
+	} while (was_mark);
+	if (length == 0)
+		pgr_hold_wake();
+	return length;
 }
 
 static int
@@ -526,7 +548,7 @@ gate_receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 	/* The upstream opens a file of WAL only after it has agreed to stream. */
 	PG_TRY();
 	{
-		length = (original.walrcv_receive)(conn, buffer, wait_fd);
+		length = receive_all_but_marks(conn, buffer, wait_fd);
 	}
 	PG_CATCH();
 	{

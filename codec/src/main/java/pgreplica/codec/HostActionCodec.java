@@ -122,6 +122,10 @@ public final class HostActionCodec {
                 out.bool(allowed);
             }
             case Action.FlushWal() -> out.u8(20);
+            case Action.Vouch vouch -> {
+                out.u8(56);
+                writeVouch(out, vouch);
+            }
             case Action.CompareWal(var questionId, var summary) -> {
                 out.u8(21);
                 out.i64(questionId);
@@ -255,6 +259,12 @@ public final class HostActionCodec {
         out.list(row, ByteWriter::str);
     }
 
+    static void writeVouch(ByteWriter out, Action.Vouch vouch) {
+        out.bool(vouch.forStandbys());
+        out.bool(vouch.forOwnWal());
+        out.bool(vouch.hasPrimary());
+    }
+
     private static int levelNumber(Level level) {
         return switch (level) {
             case LOG -> 1;
@@ -330,6 +340,7 @@ public final class HostActionCodec {
             case 38 -> new Action.Remember(Words.readTimeline(in), Words.readTimeline(in), Words.readLsn(in));
             case 50 -> new Action.KeepReaders(in.i64(), Words.readLsn(in));
             case 55 -> new Action.HoldLogins();
+            case 56 -> new Action.Vouch(in.bool(), in.bool(), in.bool());
             case 60 -> new Action.Notice(in.i64(), in.str());
             default -> throw new Malformed("unknown action " + tag);
         };

@@ -284,6 +284,7 @@ final class StateCodec {
         out.str(state.syncAsked().text());
         out.i64(state.syncAsked().atMillis());
         out.bool(state.syncAsked().reads());
+        HostActionCodec.writeVouch(out, state.syncAsked().vouched());
         out.u8(InstanceCodec.phaseNumber(state.slots().phase()));
         out.list(state.slots().names(), ByteWriter::str);
         out.i64(state.slots().atMillis());

@@ -19,7 +19,9 @@ public final class Checker {
     private static final BitSet NOTHING = new BitSet();
 
     private final List<Append> appends;
+    /** Those of the primary. */
     private final List<Read> reads;
+    private final List<Read> allReads;
     private final List<Answer> answers;
     private final List<Contents> nodes;
     /** Present where loss is allowed, within bounds. */
@@ -32,7 +34,8 @@ public final class Checker {
 
     private Checker(History history, List<Contents> nodes, Optional<Forks> forks) {
         this.appends = history.appends();
-        this.reads = history.reads().stream().filter(Read::ofPrimary).toList();
+        this.allReads = history.reads();
+        this.reads = allReads.stream().filter(Read::ofPrimary).toList();
         this.answers = history.answers();
         this.nodes = nodes;
         this.forks = forks;
@@ -165,7 +168,7 @@ public final class Checker {
                 broken(Rule.SEEN_STAYS, row + " saw an append that is not there");
             }
         }
-        for (var read : reads) {
+        for (var read : allReads) {
             read.lists().forEach((list, ids) -> {
                 var gone = Ids.missing(ids, held.getOrDefault(list, NOTHING));
                 if (!gone.isEmpty()) broken(Rule.SEEN_STAYS, seenBy(read, list) + " saw " + Ids.text(gone)

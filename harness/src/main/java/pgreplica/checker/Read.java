@@ -7,7 +7,7 @@ import java.util.stream.Collectors;
 
 /**
  * One read of some lists; a list that it asked for and that was empty is there, and empty. {@code ofPrimary}: the
- * server said after the read that it accepts writes. A read on a fenced server or a standby promises nothing.
+ * server said after the read that it accepts writes. A read on a fenced server or a standby may miss appends.
  */
 public record Read(String reader, String node, boolean ofPrimary, long beganNanos, long endedNanos,
         SortedMap<Integer, BitSet> lists) {

@@ -9,7 +9,7 @@ public enum Rule {
     NOTHING_INVENTED("nothing is there that no client sent"),
     NODES_AGREE("all nodes hold the same rows"),
     ORDER_KEPT("an append saw every append of its list that had been acknowledged before it was sent"),
-    SEEN_STAYS("what an append or a reader of the primary saw is there in the end"),
+    SEEN_STAYS("what an append or a reader of any node saw is there in the end"),
     READS_GO_FORWARD("a read of the primary misses nothing that was acknowledged, or seen by another, before it began"),
     NO_LATE_PRIMARY("what is sent after a newer timeline's first acknowledgement is not acknowledged by an older one"),
     ONE_OWNER("a timeline has one node"),

@@ -240,7 +240,14 @@ class CheckerTest {
     }
 
     @Test
-    void aReadOnAFencedServerPromisesNothing() {
+    void aReadOnAStandbyThatSawWhatIsGone() {
+        acknowledged(1);
+        history.add(new Read("r", "n2", false, 16, 18, new TreeMap<>(Map.of(7, Ids.parse("2")))));
+        assertThat(broken()).containsExactly(Rule.SEEN_STAYS);
+    }
+
+    @Test
+    void aReadOnAFencedServerMayMissAppends() {
         acknowledged(1);
         history.add(new Read("r", "n2", false, 16, 18, new TreeMap<>(Map.of(7, Ids.parse("")))));
         assertThat(broken()).isEmpty();

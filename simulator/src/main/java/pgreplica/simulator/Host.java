@@ -505,6 +505,7 @@ final class Host {
             case Action.GiveUpSlot(_, var slot) -> givenUpSlot = slot;
             case Action.HoldWrites hold -> planned.hold(hold);
             case Action.AllowReads reads -> postgres.sync.allowsReads = reads.allowed();
+            case Action.Vouch vouch -> postgres.reads.vouch(vouch);
             case Action.TryLogin login -> planned.tryLogin(world.host(login.node()), login.portOnly());
             case Action.TryStart _ -> postgres.observer.tryStart();
             case Action.HurryReplay _ -> load.hurryReplay();

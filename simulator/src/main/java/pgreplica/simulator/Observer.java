@@ -125,6 +125,7 @@ final class Observer {
 
     /** A new process of the core has started. */
     void recall() {
+        host.postgres.reads.vouch(Action.Vouch.NONE);
         tellStart();
         if (!host.world.tellsWrites) return;
         lastWrites = Event.WritesSeen.NONE;

@@ -29,6 +29,7 @@ final class Postgres {
     private final Dice dice;
     final SyncRep sync;
     final WalReceiver receiver;
+    final StandbyReads reads;
     final FormerPrimary former;
     final Promotion promotion;
     private final WalBuffers buffers;
@@ -57,6 +58,7 @@ final class Postgres {
         dice = new Dice(world.seed, "postgres " + host.id);
         sync = new SyncRep(this, host);
         receiver = new WalReceiver(this, host, dice);
+        reads = new StandbyReads(this, host);
         former = new FormerPrimary(this, host);
         promotion = new Promotion(this, host);
         buffers = new WalBuffers(host);
@@ -190,6 +192,7 @@ final class Postgres {
         receiver.forget();
         admitted = List.of();
         sync.forget();
+        reads.forget();
         if (data.unfinishedWork.isPresent()) {
             after(dice.between(10, 60), mine, () -> rejoin.run(mine));
             return;
@@ -470,7 +473,10 @@ final class Postgres {
             write();
             sync.release();
         }
-        if (phase == Phase.STANDBY) receiver.stream();
+        if (phase == Phase.STANDBY) {
+            receiver.stream();
+            reads.read();
+        }
     }
 
     private void write() {
@@ -486,6 +492,7 @@ final class Postgres {
             return;
         }
         buffers.flush(data.wal);
+        world.promises.written(host, data.wal.branch(), data.wal.end());
         sync.committed(data.wal.branch(), data.wal.end());
     }
 

@@ -2,7 +2,9 @@ package pgreplica.simulator;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import pgreplica.base.NodeId;
 import pgreplica.node.message.SyncWish;
 
@@ -24,6 +26,8 @@ final class Promises {
     /** A commit whose client was told. */
     private record Commit(Wal.Branch branch, long lsn) {}
 
+    private record Shown(NodeId by, Wal.Branch branch, long lsn) {}
+
     private static final long TURNING_ON_MILLIS = 2000;
 
     private final World world;
@@ -31,6 +35,12 @@ final class Promises {
     private final List<Commit> acknowledged = new ArrayList<>();
     private final List<Commit> promised = new ArrayList<>();
     private final List<Commit> unpromised = new ArrayList<>();
+    /** By branch, where the commits end that were written in a synchronous mode, whether acknowledged or not. */
+    private final TreeMap<Long, TreeSet<Long>> written = new TreeMap<>();
+    /** By branch, the last of those that a standby has shown. */
+    private final TreeMap<Long, Shown> shown = new TreeMap<>();
+    /** The WAL of the last primary when it began to serve. */
+    private Optional<Wal> served = Optional.empty();
     private long logLines;
     private long openedMillis;
     /** An operator gave up what only lost nodes may hold, until the next primary serves. */
@@ -89,6 +99,38 @@ final class Promises {
         if (world.history.standbysNeeded > 0) world.history.commits.removeLast();
     }
 
+    /** A commit is on its primary's disk, and can reach standbys. */
+    void written(Host host, Wal.Branch branch, long lsn) {
+        if (isBoundByItsMode(host) && !isToldToBeAsynchronous(host))
+            written.computeIfAbsent(branch.id(), _ -> new TreeSet<>()).add(lsn);
+    }
+
+    /** An ordinary user reads on this standby, and sees its commits up to {@code end}. */
+    void readOnStandby(Host host, long end) {
+        for (var piece : host.postgres.wal().pieces().reversed()) {
+            var commits = written.get(piece.branch().id());
+            var last = commits == null ? null : commits.floor(Math.min(end, piece.end()));
+            if (last == null) continue;
+            var commit = new Shown(host.id, piece.branch(), last);
+            shown.merge(piece.branch().id(), commit, (before, now) -> before.lsn() >= now.lsn() ? before : now);
+            stays(commit);
+            return;
+        }
+    }
+
+    /** P19: every later primary that serves has what a standby has shown. */
+    private void stays(Shown commit) {
+        if (served.isEmpty() || served.get().branch() == commit.branch()) return;
+        if (served.get().contains(commit.branch(), commit.lsn())) return;
+        throw new Broken("P19: " + commit.by() + " showed the commit at " + Long.toHexString(commit.lsn())
+                + " of timeline " + commit.branch().timeline() + ", and a primary serves with " + served.get());
+    }
+
+    private void forgetWhatStandbysShow() {
+        written.clear();
+        shown.clear();
+    }
+
     /** P3: a primary that serves has every commit that a quorum confirmed. */
     void opens(Host host) {
         oneOpenFence();
@@ -96,13 +138,16 @@ final class Promises {
         world.history.opens(host);
         openedMillis = world.nowMillis;
         if (lossAllowed) promised.removeIf(commit -> !host.postgres.wal().contains(commit.branch(), commit.lsn()));
+        if (lossAllowed) forgetWhatStandbysShow();
         lossAllowed = false;
+        served = Optional.of(host.postgres.wal().copy());
         for (var commit : promised) {
             if (!host.postgres.wal().contains(commit.branch(), commit.lsn())) {
                 throw new Broken("P3: " + host.id + " with " + host.postgres.wal() + " serves without the commit at "
                         + Long.toHexString(commit.lsn()) + " of timeline " + commit.branch().timeline());
             }
         }
+        shown.values().forEach(this::stays);
     }
 
     /** P4: a primary that leaves for an operator takes nothing with it that it acknowledged. */
@@ -128,6 +173,7 @@ final class Promises {
 
     /** Once an operator has turned the mode off, what a quorum confirmed is only as safe as all the rest (P4). */
     void followTheMode(Host host) {
+        if (isToldToBeAsynchronous(host)) forgetWhatStandbysShow();
         if (promised.isEmpty() || !isToldToBeAsynchronous(host)) return;
         world.history.note(Excuse.RECONFIGURATION);
         unpromised.addAll(promised);

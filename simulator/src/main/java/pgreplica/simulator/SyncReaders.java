@@ -98,6 +98,12 @@ final class SyncReaders {
         return file.standbys();
     }
 
+    /** Whether, by the setting that its walsender has read, this standby's flush alone confirms a commit. */
+    boolean waitsForOnlyOneOf(String standby) {
+        return senders.stream()
+                .anyMatch(sender -> sender.standby.equals(standby) && sender.counts && sender.content.standbys() == 1);
+    }
+
     boolean letCommitsWait() {
         return commitsWait;
     }

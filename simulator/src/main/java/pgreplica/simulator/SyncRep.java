@@ -49,6 +49,10 @@ final class SyncRep {
         return changes;
     }
 
+    long confirmed() {
+        return confirmed;
+    }
+
     boolean isDemanded() {
         return demanded;
     }

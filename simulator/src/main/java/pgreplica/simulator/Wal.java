@@ -47,6 +47,10 @@ final class Wal {
         return new Wal(pieces);
     }
 
+    List<Piece> pieces() {
+        return List.copyOf(pieces);
+    }
+
     Branch branch() {
         return pieces.getLast().branch();
     }

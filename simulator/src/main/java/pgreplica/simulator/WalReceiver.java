@@ -69,6 +69,7 @@ final class WalReceiver {
     }
 
     void close() {
+        postgres.reads.gateCloses();
         gate = Optional.empty();
         if (streaming) {
             streaming = false;
@@ -137,7 +138,11 @@ final class WalReceiver {
         if (upstream.load.isUnreachable || !streaming && upstream.load.refusesLogins) return false;
         // The receiver checks a late write itself: nobody could know of it when the node was told to follow (A1).
         if (wroteLate && !postgres.wal().isPrefixOf(upstream.postgres.wal())) return false;
-        if (!streaming) postgres.wal().cutIncompleteRecord();
+        if (!streaming) {
+            postgres.wal().cutIncompleteRecord();
+            postgres.reads.streamBegins();
+        }
+        postgres.reads.take(upstream.postgres.reads.markFor(follow.applicationName()));
         upstreamStart = upstream.postgres.startNumber();
         world.promises.streams(host, upstream.id, upstream.postgres.wal());
         long missing = Math.min(linkBytesPerTick, upstream.postgres.wal().end() - postgres.wal().end());

@@ -40,7 +40,7 @@ public final class Words {
             case HostAction.Plain(Action.Log(_, var text)) -> Optional.of("LOG " + text);
             case HostAction.Plain(Action.SetSync(var setting, _)) -> Optional.of("SetSync[setting=" + setting + "]");
             case HostAction.Plain(Action.WakeAt _), HostAction.Plain(Action.Publish _),
-                    HostAction.Plain(Action.KeepReaders _),
+                    HostAction.Plain(Action.KeepReaders _), HostAction.Plain(Action.Vouch _),
                     HostAction.Plain(Action.PrimaryIsAt _), HostAction.Plain(Action.Remember _) ->
                 Optional.empty();
             case HostAction.Plain(Action.Restart restart) ->

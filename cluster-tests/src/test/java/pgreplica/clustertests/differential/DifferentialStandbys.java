@@ -70,6 +70,29 @@ class DifferentialStandbys {
         }).isAsThePageSays();
     }
 
+    @Test
+    void anUnconfirmedCommitIsShownAsThePageSays() throws Exception {
+        Comparison.of("confirmed", _ -> {}, side -> {
+            var primary = side.primary();
+            var standby = side.standby();
+            var slow = side.cluster().others(primary).getFirst();
+            primary.sql("create table orders (i int)");
+            primary.sql("alter system set " + (side.isPlain() ? "synchronous_standby_names = 'ANY 2 (*)'"
+                    : "pg_replica.sync_standbys = 2"));
+            primary.sql("select pg_reload_conf()");
+            if (!side.isPlain()) Quorums.awaitOneMind(side.cluster(), 2, side.cluster().others(primary));
+            side.awaitReplay(standby);
+            Quorums.stopReceiving(slow);
+            var commit = new FutureTask<>(() -> primary.sql("postgres", "insert into orders values (1)", LIMIT));
+            Thread.startVirtualThread(commit);
+            boolean shown = Await.comesTrue(Await.scaled(Duration.ofSeconds(5)),
+                    () -> standby.sql("select count(*) from orders").single().equals("1"));
+            side.note("a commit that one of two standbys has, on that standby", shown ? "is shown" : "is hidden");
+            slow.thaw();
+            commit.get();
+        }).isAsThePageSays();
+    }
+
     /** After the fault the only standby confirms nothing, and its replay waits for a query. Returns how that ends. */
     private static String stallDuringQuery(Side side, Node primary, Node standby, Runnable fault) throws Exception {
         primary.sql("create table report as select 1");

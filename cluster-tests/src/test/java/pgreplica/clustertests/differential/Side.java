@@ -70,6 +70,10 @@ public final class Side implements AutoCloseable {
         awaitWhole();
     }
 
+    boolean isPlain() {
+        return plain;
+    }
+
     public Cluster cluster() {
         return cluster;
     }

@@ -37,5 +37,7 @@ public enum Guarantee {
     /** The outcome of a commit is told rightly, or not at all. */
     P17,
     /** A replaced primary gives no answer to a session that knew it as the primary. */
-    P18
+    P18,
+    /** A standby shows no commit that a failover discards. */
+    P19
 }

@@ -113,7 +113,9 @@ public final class OwnStatus {
             return FollowedCluster.obstacle(turn).orElse(turn.observed.streaming() ? "" : streamFailure(turn));
         // A leader says why nobody is primary.
         boolean waitsForPrimary = turn.raft.isLeader() && !FollowedCluster.isFollowed(turn);
-        if ((turn.observed.streaming() || turn.settings.witness() && turn.isMember()) && !waitsForPrimary) return "";
+        // Beside a stream, the host can only say what replay waits for.
+        if ((turn.observed.streaming() || turn.settings.witness() && turn.isMember()) && !waitsForPrimary)
+            return turn.observed.endOfWalProven() ? "" : streamFailure(turn);
         if (Membership.isBlank(turn)) {
             String left = leftBehind(turn);
             return left.isEmpty() ? "this node belongs to no cluster yet" : left;

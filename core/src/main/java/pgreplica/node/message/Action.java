@@ -209,6 +209,17 @@ public sealed interface Action {
     /** Whether ordinary users may read here. They may not before the data here is known to be on a quorum (B19). */
     record AllowReads(boolean allowed) implements ForUsers {}
 
+    /**
+     * Which commits standbys may show (P19).
+     *
+     * @param forStandbys no failover discards what standbys confirm to the primary here, and it may tell them so
+     * @param forOwnWal   the standby here may show all its WAL, without a word of a primary
+     * @param hasPrimary  a broken stream can be replaced, for which replay must hold no commit back
+     */
+    record Vouch(boolean forStandbys, boolean forOwnWal, boolean hasPrimary) implements ForUsers {
+        public static final Vouch NONE = new Vouch(false, false, false);
+    }
+
     /** The addresses of the nodes. After this action the host also accepts unlisted nodes that know the secret. */
     record ListNodes(List<Settings.ListedNode> nodes) implements Plain {}
 

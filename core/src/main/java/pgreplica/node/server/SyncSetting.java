@@ -2,8 +2,10 @@ package pgreplica.node.server;
 
 import java.util.Optional;
 import pgreplica.base.Timeline;
+import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.SyncReading;
 import pgreplica.node.facts.FollowedCluster;
+import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.message.Action;
@@ -36,7 +38,7 @@ public final class SyncSetting {
         long patience = Math.max(turn.settings.electionTimeoutMillis() * 5L, turn.sync.patienceMillis());
         boolean lost = !turn.sync.inForce().equals(text) && turn.now - turn.syncAsked.atMillis() >= patience;
         if (!another && !lost) return;
-        turn.syncAsked = new SyncAsked(text, turn.now, turn.syncAsked.reads());
+        turn.syncAsked = new SyncAsked(text, turn.now, turn.syncAsked.reads(), turn.syncAsked.vouched());
         turn.act(new Action.SetSync(text, lost && !another));
         if (another) turn.sync = turn.sync.wanting(text);
     }
@@ -70,8 +72,30 @@ public final class SyncSetting {
         boolean leaving = turn.operation.isPromotion() && !keepsReaders || turn.operation.restarting();
         boolean allowed = turn.settings.sync().mode() == SyncWish.Mode.OFF || known && !leaving;
         if (turn.syncAsked.reads() == allowed) return;
-        turn.syncAsked = new SyncAsked(turn.syncAsked.text(), turn.syncAsked.atMillis(), allowed);
+        turn.syncAsked = new SyncAsked(turn.syncAsked.text(), turn.syncAsked.atMillis(), allowed,
+                turn.syncAsked.vouched());
         turn.act(new Action.AllowReads(allowed));
+    }
+
+    /**
+     * Decides which commits standbys may show (P19). A primary vouches from when it has served (A2b) until it leads no
+     * more: its next report lacks the commits that were still on their way to its disk.
+     */
+    public static void vouch(Turn turn) {
+        var asked = turn.syncAsked;
+        boolean forStandbys = Primary.servesHere(turn)
+                && (asked.vouched().forStandbys() || Primary.takesWritesHere(turn));
+        // While WAL arrives, only its sender knows what commits wait for.
+        boolean forOwnWal = turn.observed.isStandby()
+                && (FollowedCluster.isFollowed(turn) || turn.gate.upstream().isEmpty() && isOnlyStandby(turn));
+        boolean hasPrimary = turn.gate.upstream().isPresent()
+                && turn.leaderNode().filter(leader -> Membership.answers(turn, leader))
+                        .flatMap(leader -> turn.peer(leader).status()).filter(said -> said.phase() == Phase.PRIMARY)
+                        .isPresent();
+        var vouched = new Action.Vouch(forStandbys, forOwnWal, hasPrimary);
+        if (vouched.equals(asked.vouched())) return;
+        turn.syncAsked = new SyncAsked(asked.text(), asked.atMillis(), asked.reads(), vouched);
+        turn.act(vouched);
     }
 
     /** In a sync set of two, all that the standby has received from the last primary is on both members. */

@@ -13,6 +13,7 @@ import pgreplica.cluster.ClusterState;
 import pgreplica.instance.Gate;
 import pgreplica.instance.InstanceRecord;
 import pgreplica.instance.Observation;
+import pgreplica.node.message.Action;
 import pgreplica.node.message.OtherCluster;
 import pgreplica.node.message.PeerMessage.Directive;
 import pgreplica.node.message.Settings;
@@ -54,9 +55,9 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
         public static final Fence CLOSED = new Fence(0, "", false, false);
     }
 
-    /** The {@code synchronous_standby_names} that the host was last asked for, and whether ordinary users may read. */
-    public record SyncAsked(String text, long atMillis, boolean reads) {
-        public static final SyncAsked NONE = new SyncAsked(SyncUse.UNKNOWN, 0, false);
+    /** The {@code synchronous_standby_names} that the host was last asked for, and what ordinary users may read. */
+    public record SyncAsked(String text, long atMillis, boolean reads, Action.Vouch vouched) {
+        public static final SyncAsked NONE = new SyncAsked(SyncUse.UNKNOWN, 0, false, Action.Vouch.NONE);
     }
 
     /** The slots for other nodes that the host was last asked for, and what the server was then. */

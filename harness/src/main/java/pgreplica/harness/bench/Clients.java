@@ -22,7 +22,7 @@ final class Clients implements AutoCloseable {
     private static final Duration LIMIT = Duration.ofSeconds(30);
 
     /** The figures of one turn of all clients; the CPU time is that of their backends, for each statement. */
-    record Turn(double meanMillis, double perSecond, double cpuMicros) {}
+    record Turn(double meanMillis, double perSecond, double cpuMicros, int statements) {}
 
     private final Function<Random, String> statement;
     private final List<Session> sessions = new ArrayList<>();
@@ -58,7 +58,7 @@ final class Clients implements AutoCloseable {
         }
         double millis = (System.nanoTime() - start) / 1e6;
         return new Turn(millis * sessions.size() / statements, 1000 * statements / millis,
-                (cpuNanos() - cpu) / 1e3 / statements);
+                (cpuNanos() - cpu) / 1e3 / statements, statements);
     }
 
     /** Percent of the backends' CPU time that goes into the code of this file. */

@@ -66,7 +66,7 @@ final class Board {
 
     void note(Read read) {
         history.add(read);
-        count(read.ofPrimary() ? "reads of the primary" : "reads of a fenced server");
+        count(read.ofPrimary() ? "reads of the primary" : "reads of a standby or a fenced server");
     }
 
     void note(Answer answer) {

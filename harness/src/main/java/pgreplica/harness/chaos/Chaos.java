@@ -106,6 +106,7 @@ public final class Chaos implements AutoCloseable {
         for (int i = 0; i < STYLES.size(); i++) start("appender " + i, new Appender(board, asker, i, STYLES.get(i)));
         start("reader stays", new Reader(board, "stays", true));
         start("reader comes", new Reader(board, "comes", false));
+        for (var node : board.nodes()) start("reader of " + node, new StandbyReader(board, node));
         start("asker", asker);
         start("disturber", disturber);
         awaitAppendAfter(System.nanoTime());

@@ -56,15 +56,20 @@ final class Reader implements Runnable {
 
     private Read read(Node node, Session session) throws IOException, SqlFailure {
         long began = System.nanoTime();
+        var lists = recentLists(board, session);
+        long ended = System.nanoTime();
+        // Asked after the read: open now, so open then, and nobody else was.
+        boolean open = session.query("show transaction_read_only", Board.STATEMENT_LIMIT).single().equals("off");
+        return new Read(name, node.name(), open, began, ended, lists);
+    }
+
+    static TreeMap<Integer, BitSet> recentLists(Board board, Session session) throws IOException, SqlFailure {
         var lists = new TreeMap<Integer, BitSet>();
         var wanted = board.recentLists();
         for (int list : wanted) lists.put(list, new BitSet());
         for (var row : session.query(Lists.read(wanted), Board.STATEMENT_LIMIT).values()) {
             lists.put(Integer.parseInt(row.get(0)), Ids.parse(row.get(1)));
         }
-        long ended = System.nanoTime();
-        // Asked after the read: open now, so open then, and nobody else was.
-        boolean open = session.query("show transaction_read_only", Board.STATEMENT_LIMIT).single().equals("off");
-        return new Read(name, node.name(), open, began, ended, lists);
+        return lists;
     }
 }

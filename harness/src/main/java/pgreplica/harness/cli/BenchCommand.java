@@ -21,6 +21,7 @@ import pgreplica.harness.bench.Report;
 import pgreplica.harness.bench.SiteBench;
 import pgreplica.harness.bench.StallsBench;
 import pgreplica.harness.bench.Storage;
+import pgreplica.harness.bench.StandbyBench;
 import pgreplica.harness.bench.TokenBench;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
@@ -292,9 +293,17 @@ public final class BenchCommand {
                 description = "auto, quorum, quorum_available or off")
         private String syncMode;
 
+        @Option(names = "--beside", paramLabel = "BUILD", description = "the folder build of another release, in "
+                + "place of the plain servers; then packets and reads on standbys are measured, too")
+        private Path beside;
+
+        @Option(names = "--nodes", paramLabel = "N", defaultValue = "3", description = "with --beside")
+        private int nodes;
+
         @Override
         Report measure() {
-            return CommitBench.run(starts, pairs, syncMode, control, version);
+            return beside == null ? CommitBench.run(starts, pairs, syncMode, control, version)
+                    : StandbyBench.run(starts, pairs, nodes, syncMode, beside, control, version);
         }
     }
 

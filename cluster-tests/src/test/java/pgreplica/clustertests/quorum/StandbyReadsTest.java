@@ -1,0 +1,225 @@
+package pgreplica.clustertests.quorum;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P19;
+import static pgreplica.harness.Await.LIMIT;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+import pgreplica.clustertests.support.Checks;
+import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Quorums;
+import pgreplica.clustertests.support.SentStatement;
+import pgreplica.clustertests.upgrade.EncryptFirstTest;
+import pgreplica.clustertests.upgrade.FormerReleaseTest;
+import pgreplica.harness.Await;
+import pgreplica.harness.Cluster;
+import pgreplica.harness.HarnessException;
+import pgreplica.harness.Node;
+import pgreplica.harness.NodeStatus;
+import pgreplica.harness.run.Exec;
+import pgreplica.harness.run.ServerCopy;
+import pgreplica.harness.wire.Session;
+import pgreplica.harness.wire.SqlFailure;
+
+/** A standby shows a commit only when no failover can discard it. */
+@Tag("cluster")
+@Tag("quorum")
+class StandbyReadsTest {
+    private static final String COUNT = "select count(*) from orders";
+    private static final String INSERT = "insert into orders values (1)";
+    private static final String REFUSED = "57P03";
+    private static final Duration WATCH = Duration.ofSeconds(1);
+
+    @Test
+    @Guards(P19)
+    @Tag("essential")
+    @Tag("not-five")
+    @Tag("not-witness")
+    void aCommitThatOneOfTwoStandbysHasIsNotShown() throws Exception {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = prepare(cluster, 1);
+            var standby = cluster.others(primary).getFirst();
+            var slow = cluster.others(primary).getLast();
+            waitFor(cluster, primary, 2);
+            for (int rows = 1; rows <= 3; rows++) {
+                primary.sql("app", "set synchronous_commit = remote_apply; " + INSERT);
+                assertThat(read(standby, COUNT)).as("after remote_apply").isEqualTo(String.valueOf(rows));
+            }
+
+            try (var report = Session.open(standby.application(), LIMIT)) {
+                report.query("begin isolation level repeatable read; " + COUNT, LIMIT);
+                var commit = commitWithout(List.of(slow), primary, standby);
+                keepsShowing(standby, "3");
+                Await.condition("members() explains the wait", LIMIT,
+                        () -> primary.sql("select m::text from pg_replica.members() m").column(0).toString()
+                                .contains("a commit that too few standbys have confirmed"),
+                        cluster::describe);
+
+                // PostgreSQL begins the next stream only after it has replayed the commit.
+                Quorums.endReceiving(standby);
+                Await.condition("the commit is replayed", LIMIT, () -> standby.sql("app", COUNT).single().equals("4"),
+                        cluster::describe);
+                for (var way : List.of(COUNT, "copy orders to stdout", "select lo_get(4711)"))
+                    assertThat(read(standby, way)).as(way).isEqualTo(REFUSED);
+                assertThat(report.query(COUNT, LIMIT).single()).as("an earlier snapshot").isEqualTo("3");
+
+                standby.restart();
+                standby.awaitStreaming(LIMIT);
+                assertThat(read(standby, COUNT)).as("after a restart").isEqualTo(REFUSED);
+                Quorums.thaw(slow);
+                assertThat(commit.await()).isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
+                awaitShown(cluster.nodes(), "4");
+            }
+
+            // A standby that holds a commit back stops, and shows it as soon as its own flush is enough.
+            commitWithout(List.of(slow), primary, standby);
+            standby.restart();
+            standby.awaitStreaming(LIMIT);
+            waitFor(cluster, primary, 1);
+            awaitShown(List.of(standby), "5");
+            Quorums.thaw(slow);
+        }
+    }
+
+    @Test
+    @Guards({P11, P19})
+    void fiveNodesFailOverAndALoneSurvivorAnswers() throws Exception {
+        try (var cluster = Cluster.of(5).start()) {
+            var first = prepare(cluster, 2);
+            var rest = cluster.others(first);
+            commitWithout(rest.subList(1, 4), first, rest.getFirst());
+            keepsShowing(rest.getFirst(), "0");
+            String timeline = rest.getFirst().sql("select received_tli from pg_stat_wal_receiver").single();
+            first.kill();
+
+            // The next primary does not serve with one standby, so a further failover could still discard the commit.
+            var follower = rest.get(1);
+            rest.getFirst().awaitRole(NodeStatus.Role.FENCED, LIMIT);
+            Quorums.thaw(follower);
+            Await.condition(follower + " has the commit, and streams the next timeline", LIMIT,
+                    () -> follower.sql("app", COUNT).single().equals("1") && !follower
+                            .sql("select from pg_stat_wal_receiver where received_tli > " + timeline).values()
+                            .isEmpty(),
+                    cluster::describe);
+            assertThat(read(follower, COUNT)).isEqualTo(REFUSED);
+            rest.forEach(Quorums::thaw);
+            var second = cluster.awaitPrimaryOtherThan(first);
+            int rows = Integer.parseInt(read(second, COUNT));
+            awaitShown(rest, String.valueOf(rows));
+
+            var standbys = rest.stream().filter(node -> !node.name().equals(second.name())).toList();
+            var survivor = standbys.getFirst();
+            second.sql("app", INSERT);
+            awaitShown(rest, String.valueOf(rows + 1));
+            commitWithout(standbys.subList(1, 3), second, survivor);
+            standbys.subList(1, 3).forEach(Node::kill);
+            second.kill();
+            Await.condition("the survivor could go on alone", LIMIT, () -> {
+                assertThat(read(survivor, COUNT)).isEqualTo(String.valueOf(rows + 1));
+                return mayGoOnAlone(survivor);
+            }, cluster::describe);
+            var target = survivor.superuser("app");
+            assertThat(Exec.run(survivor.command("pg_dump", "--host=" + target.host(), "--port=" + target.port(),
+                    "--username=" + target.user(), "app"))).contains("COPY public.orders");
+
+            survivor.sql("select pg_replica.force_new_cluster(true)");
+            assertThat(read(cluster.awaitPrimary(), COUNT)).isEqualTo(String.valueOf(rows + 2));
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    @Guards(P11)
+    @Tag("long")
+    void standbysAnswerInAMixWithTheFormerRelease(boolean primaryIsNew) throws IOException {
+        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
+        try (var cluster = Quorums.of(3).configInside().set("pg_replica.sync_standbys", "2").untraced().create()) {
+            cluster.install(former);
+            cluster.startAll();
+            var first = prepare(cluster.awaitWhole(), 2);
+            EncryptFirstTest.encrypt(cluster);
+            cluster.install(ServerCopy.builtFor(first.version()).orElseThrow());
+            var upgraded = cluster.others(first).getFirst();
+            upgraded.restart();
+            cluster.awaitWhole();
+            if (primaryIsNew) Checks.switchOver(first, upgraded);
+            var primary = cluster.awaitWhole().awaitPrimary();
+            assertThat(primary.sql("select count(distinct version) from pg_replica.members()").single()).isEqualTo("2");
+
+            for (int rows = 1; rows <= 3; rows++) {
+                primary.sql("app", INSERT);
+                awaitShown(cluster.nodes(), String.valueOf(rows));
+            }
+            for (var standby : cluster.others(primary)) {
+                assertThat(standby.sql("select least(last_msg_send_time, latest_end_time) > now() - interval '1 hour'"
+                        + " from pg_stat_wal_receiver").single()).as("the times on " + standby).isEqualTo("t");
+            }
+        }
+    }
+
+    private static Node prepare(Cluster cluster, int k) {
+        var primary = cluster.awaitPrimary();
+        primary.sql("create extension if not exists pg_replica");
+        Quorums.awaitOneMind(cluster, k, cluster.others(primary));
+        primary.sql("app", "create table orders (i int); alter table orders owner to app; "
+                + "select lo_from_bytea(4711, 'x'); alter large object 4711 owner to app");
+        awaitShown(cluster.nodes(), "0");
+        return primary;
+    }
+
+    private static void waitFor(Cluster cluster, Node primary, int k) {
+        Quorums.reconfigure(cluster, Map.of("pg_replica.sync_standbys", String.valueOf(k)));
+        Quorums.awaitOneMind(cluster, k, cluster.others(primary));
+    }
+
+    /** Returns when {@code standby} has flushed a commit that waits for the {@code others}. */
+    private static SentStatement commitWithout(List<Node> others, Node primary, Node standby) throws Exception {
+        Quorums.stopReceiving(others.toArray(Node[]::new));
+        var commit = SentStatement.send(primary, INSERT).awaitWaiting();
+        String flushed = "select pg_last_wal_receive_lsn() >= '"
+                + primary.sql("select pg_current_wal_flush_lsn()").single() + "'";
+        Await.condition(standby + " has the commit", LIMIT, () -> standby.sql(flushed).single().equals("t"),
+                standby::describe);
+        return commit;
+    }
+
+    private static void keepsShowing(Node standby, String rows) {
+        Await.staysTrue(standby + " answers from what is confirmed", WATCH, () -> read(standby, COUNT).equals(rows),
+                standby::describe);
+    }
+
+    private static void awaitShown(List<Node> nodes, String rows) {
+        for (var node : nodes)
+            Await.condition(node + " shows " + rows + " rows", LIMIT, () -> read(node, COUNT).equals(rows),
+                    node::describe);
+    }
+
+    private static boolean mayGoOnAlone(Node node) {
+        try {
+            return !node.sql("select pg_replica.force_new_cluster()").single().isEmpty();
+        } catch (HarnessException refused) {
+            return false;
+        }
+    }
+
+    /** What an ordinary role is told: the value, or the SQLSTATE. */
+    private static String read(Node node, String sql) {
+        try (var session = Session.open(node.application(), LIMIT)) {
+            return session.query(sql, LIMIT).single();
+        } catch (SqlFailure refused) {
+            return refused.sqlState();
+        } catch (IOException failure) {
+            return failure.toString();
+        }
+    }
+}

@@ -1,0 +1,68 @@
+package pgreplica.node;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import pgreplica.base.Lsn;
+import pgreplica.base.NodeId;
+import pgreplica.node.message.Action.Vouch;
+import pgreplica.node.message.SyncWish;
+
+/** Which commits standbys may show. Guards P19. */
+class VouchTest {
+    private static final List<String> STANDBYS = List.of("n2", "n3", "n4", "n5");
+
+    private final SmallCluster cluster = new SmallCluster(5, _ -> 5, new SyncWish(SyncWish.Mode.QUORUM, 0));
+
+    VouchTest() {
+        cluster.run(9000);
+        assertThat(cluster.open()).contains(new NodeId("n1"));
+    }
+
+    private static Vouch told(SmallCluster cluster, String node) {
+        var told = cluster.member(node).state.syncAsked().vouched();
+        assertThat(cluster.last(node, Vouch.class).orElse(Vouch.NONE)).isEqualTo(told);
+        return told;
+    }
+
+    @Test
+    void standbysGoByTheMarksOfThePrimary() {
+        assertThat(told(cluster, "n1")).isEqualTo(new Vouch(true, false, false));
+        for (var node : STANDBYS) assertThat(told(cluster, node)).isEqualTo(new Vouch(false, false, true));
+    }
+
+    @Test
+    void aNewPrimaryVouchesOnlyWhenItServes() {
+        for (var node : STANDBYS) cluster.member(node).confirms = _ -> new Lsn(1);
+        cluster.kill("n1");
+        cluster.run(5000);
+        var promoted = STANDBYS.stream().filter(node -> cluster.member(node).state.observed().isPrimary()).findFirst()
+                .orElseThrow();
+        assertThat(told(cluster, promoted).forStandbys()).isFalse();
+
+        for (var node : STANDBYS) cluster.member(node).confirms = flushed -> flushed;
+        cluster.run(5000);
+        assertThat(told(cluster, cluster.open().orElseThrow().name()).forStandbys()).isTrue();
+    }
+
+    @Test
+    void withoutAMajorityNobodyVouchesAndReplayMayWait() {
+        List.of("n3", "n4", "n5").forEach(cluster::kill);
+        cluster.run(5000);
+        assertThat(cluster.member("n1").state.observed().isPrimary()).isTrue();
+        assertThat(told(cluster, "n1")).isEqualTo(Vouch.NONE);
+        assertThat(told(cluster, "n2")).isEqualTo(Vouch.NONE);
+    }
+
+    @Test
+    void theOnlyStandbyShowsAllItsWalWhileItHasNoPrimary() {
+        var pair = new SmallCluster(3, _ -> 3, new SyncWish(SyncWish.Mode.QUORUM, 0));
+        pair.inside("n3", turn -> turn.settings = SmallCluster.asWitness(turn.settings));
+        pair.run(8000);
+        assertThat(told(pair, "n2").forOwnWal()).isFalse();
+        pair.kill("n1");
+        pair.run(4000);
+        assertThat(told(pair, "n2").forOwnWal()).isTrue();
+    }
+}

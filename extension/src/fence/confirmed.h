@@ -1,0 +1,53 @@
+/*
+ * fence/confirmed.h
+ *		How far a standby may show commits: those that no failover discards (promise P19, decision 56).
+ */
+#ifndef PGR_CONFIRMED_H
+#define PGR_CONFIRMED_H
+
+#include "access/xlogdefs.h"
+#include "port/atomics.h"
+
+/* A mark is a keepalive whose time is an inverted position, and so negative.  Every WAL receiver accepts it. */
+#define PGR_MARK_SIZE (1 + 8 + 8 + 1)
+#define PGR_MARK_END_AT 1
+#define PGR_MARK_POSITION_AT 9
+
+/* The position of a primary that has not served yet.  It needs replay to go on, so nothing is held back. */
+#define PGR_MARK_NOT_YET ((uint64) 0)
+/* What the standby flushes before its gate closes is safe.  A stream begins with this, unless a mark comes first. */
+#define PGR_MARK_OWN_FLUSH ((uint64) PG_INT64_MAX)
+
+typedef struct PgrConfirmedShared
+{
+	/* what the core has decided: the action Vouch */
+	pg_atomic_uint32 for_standbys;
+	pg_atomic_uint32 for_own_wal;
+	pg_atomic_uint32 has_primary;
+
+	pg_atomic_uint64 last_commit; /* the end of the last one that replay has begun to show; 0: none since the start */
+	pg_atomic_uint64 end;		  /* commits up to here are safe */
+	pg_atomic_uint64 credit;	  /* and up to here, as far as they are flushed before the gate closes */
+	pg_atomic_uint32 asks;		  /* the WAL receiver is to ask for a mark */
+} PgrConfirmedShared;
+
+extern PgrConfirmedShared *pgr_confirmed;
+
+/* In _PG_init. */
+extern void pgr_confirmed_init(void);
+
+/* For the node worker. */
+extern void pgr_confirmed_vouch(bool for_standbys, bool for_own_wal, bool has_primary);
+
+/* No snapshot that was taken here until now has a commit behind this position. */
+extern XLogRecPtr pgr_confirmed_last_commit(void);
+extern bool pgr_confirmed_covers(XLogRecPtr commit);
+extern void pgr_confirmed_raise(XLogRecPtr end);
+
+/* For who waits for a mark: asks the primary, and returns how long to sleep before asking again. */
+extern long pgr_confirmed_ask(int64 since_ms);
+
+/* fence/marks.c, at the login of a node's WAL receiver. */
+extern void pgr_marks_begin(void);
+
+#endif /* PGR_CONFIRMED_H */
