@@ -109,6 +109,7 @@ clients() {
     cluster_tests -Dcluster.forks=1 -Dpgreplica.speed=true "${properties[@]}" \
         -Dtest='DriversTest,ExporterTest,ClientRecipesTest,HaproxyRecipesTest,FollowPrimary*Test,HttpLibrariesTest'
     cluster_tests "${properties[@]}" -Dtest=ReadmeClientsTest
+    cluster_tests -Dcluster.forks=1 "${properties[@]}" -Dtest=PlainDriverFloorTest
     commits_in_doubt "${properties[@]}"
     if [ "$EUID" = 0 ] && (servers 17 >/dev/null); then
         quiet_maven -f clients/debezium/pom.xml dependency:build-classpath -Dmdep.outputFile="$work/debezium"

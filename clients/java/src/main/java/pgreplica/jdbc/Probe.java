@@ -59,8 +59,8 @@ final class Probe {
         return failureState.startsWith("53") || failureState.startsWith("28");
     }
 
-    /** The node's claim to be the primary has ended a wait. */
-    void noteSuccess() {
+    /** The node's claims to be the primary matter, so they are asked for at the full pace again. */
+    void hurry() {
         claims.set(0);
     }
 

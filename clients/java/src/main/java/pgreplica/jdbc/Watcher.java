@@ -108,7 +108,7 @@ final class Watcher {
             boolean promotedMeanwhile = anyWaitsSince(waiting, probe.inRecoveryAt());
             if (!promotedMeanwhile && isSameServer(claim, node, open)) continue;
             if (promotedMeanwhile || other.equals(Successors.of(node)) || isUndisputed(claim, ask(node, settings))) {
-                probe.noteSuccess();
+                probe.hurry();
                 abort(node, other, claim.askedAt);
                 return;
             }
@@ -140,7 +140,7 @@ final class Watcher {
         var own = silent.answer();
         if (silent.isRefused() || (own != null && own.server.equals(claim.server))) return false;
         var times = claims.computeIfAbsent(silent.node, node -> new HashSet<>());
-        times.add(claim.askedAt);
+        if (times.add(claim.askedAt)) silent.hurry();
         if (own != null && own.writable) times.removeIf(time -> time <= own.askedAt);
         return times.size() >= UNDISPUTED_ANSWERS;
     }
