@@ -223,8 +223,9 @@ func (c *cluster) find(ctx context.Context, connectTimeout time.Duration) findin
 		if !f.hasHeard(latest.node) {
 			f.former = latest
 		}
-		if !isFailingOver(f.others) ||
-			slices.ContainsFunc(c.nodes, func(n node) bool { return n != latest.node && !f.hasHeard(n) }) {
+		// A node that is being promoted may be too busy for one answer, which does not end a wait that has begun.
+		missesMore := slices.ContainsFunc(c.nodes, func(n node) bool { return n != latest.node && !f.hasHeard(n) })
+		if missesMore && knocked.IsZero() || slices.ContainsFunc(f.others, func(a *answer) bool { return a.isPrimary }) {
 			return f
 		}
 		waits := c.lackingFor() < patience

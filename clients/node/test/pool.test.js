@@ -51,6 +51,12 @@ async function listen(t, address, serve) {
     return /** @type {net.AddressInfo} */ (server.address()).port;
 }
 
+/**
+ * A server that has closed resets the connection when the client's last TLS record arrives.
+ * @type {(port: string, host: string) => net.Socket}
+ */
+const farEnd = (port, host) => net.connect(Number(port), host).on('error', () => {});
+
 test('finds the primary at each place in the list', async (t) => {
     for (const first of hosts.keys()) {
         const pool = poolOf(t, [...hosts.slice(first), ...hosts.slice(0, first)]);
@@ -78,7 +84,7 @@ test('says what each server answered when none takes writes', async (t) => {
 
 test('takes an IPv6 address, and user and password beside the string', async (t) => {
     const [host, port] = (await session(poolOf(t, hosts))).server.split(':');
-    const relay = await listen(t, '::1', (socket) => socket.pipe(net.connect(port, host)).pipe(socket)).catch(() => 0);
+    const relay = await listen(t, '::1', (socket) => socket.pipe(farEnd(port, host)).pipe(socket)).catch(() => 0);
     if (!relay) return t.skip('this machine has no IPv6');
     const { username: user, password } = new URL(`${before}host`);
     await session(poolOf(t, [], { connectionString: `postgresql://[::1]:${relay}${after}`, user, password }));
@@ -142,12 +148,12 @@ test('keeps a listener if a listed standby is promoted outside of the cluster', 
     const events = new EventEmitter();
     const own = await listen(t, '127.0.0.1', (socket) => {
         events.emit('asked');
-        socket.pipe(net.connect(Number(port), host)).pipe(socket);
+        socket.pipe(farEnd(port, host)).pipe(socket);
     });
     let standby = 'on';
     // This relay poses as another server, since it replaces each statement with one that has the wanted answer.
     const other = await listen(t, '127.0.0.1', (socket) => {
-        const far = net.connect(Number(port), host).unref();
+        const far = farEnd(port, host).unref();
         far.pipe(socket);
         socket.on('end', () => far.end());
         socket.on('data', (bytes) => {
@@ -202,7 +208,7 @@ async function counted(t, server) {
     const count = { logins: 0, relay: '' };
     const relay = await listen(t, '127.0.0.1', (socket) => {
         socket.once('data', () => count.logins++);
-        socket.pipe(net.connect(Number(port), host).on('error', () => {})).pipe(socket);
+        socket.pipe(farEnd(port, host)).pipe(socket);
     });
     return Object.assign(count, { relay: `127.0.0.1:${relay}` });
 }
@@ -241,7 +247,7 @@ test('prefers TLS, as libpq does', async (t) => {
     const withoutTls = await listen(t, '127.0.0.1', (socket) =>
         socket.once('data', (first) => {
             if (first.length === 8) return socket.end('N');
-            const far = net.connect(Number(port), host);
+            const far = farEnd(port, host);
             far.write(first);
             return socket.pipe(far).pipe(socket);
         }),

@@ -147,7 +147,8 @@ class Login:
 
     def _must_wait(self) -> bool:
         knock, self._knock = self._knock, None
-        if not self._misses_only_the_primary():
+        # A node that is being promoted may be too busy for one answer, which does not end a wait that has begun.
+        if not self._misses_only_the_primary() and not (knock and self._hears_no_primary()):
             return False
         assert self.cluster and self.cluster.latest
         # All logins share one span of patience. Else those with a shorter timeout would never reach the driver.
@@ -177,6 +178,10 @@ class Login:
         if not known or self._primary or not self.cluster.latest or not is_failing_over(self._others):
             return False
         return {answer.place.node for answer in self._others} | {self.cluster.latest.node} == set(self.cluster.nodes)
+
+    def _hears_no_primary(self) -> bool:
+        assert self.cluster
+        return not (self.cluster.unusable or self._primary or any(answer.is_primary for answer in self._others))
 
     def _connect_timeout(self) -> float:
         """Without that parameter, psycopg waits for as long as Linux tries to connect."""

@@ -26,8 +26,12 @@ def write(name):
     while True:
         with contextlib.suppress(Exception), connect() as connection:
             while True:
-                connection.execute(insert(name))
-                connection.commit()
+                try:
+                    connection.execute(insert(name))
+                    connection.commit()
+                except Exception:
+                    say(f"caught {name}")
+                    raise
                 if name == "login":
                     break
                 time.sleep(PAUSE)

@@ -60,6 +60,9 @@ func main() {
 				for _, err = conn.Exec(ctx, insert(name)); err == nil && name == "kept"; time.Sleep(pause) {
 					_, err = conn.Exec(ctx, insert(name))
 				}
+				if err != nil {
+					fmt.Println("caught", name)
+				}
 				_ = conn.Close(ctx)
 			}
 		}()

@@ -88,7 +88,10 @@ class PlainDriverFloorTest {
             System.out.println(fault + ", seconds until the next commit; a missing control still waits: " + seconds);
             CONTROLS.forEach((library, control) -> {
                 for (var writer : List.of("_kept", "_login", "_cancel")) {
-                    double floor = seconds.getOrDefault(control + writer, Double.MAX_VALUE);
+                    // The loss may catch that writer after its login. It is then in the position of "kept".
+                    boolean isCaught = writer.equals("_login")
+                            && !programs.get(library).lines("^caught login").isEmpty();
+                    double floor = seconds.getOrDefault(control + (isCaught ? "_kept" : writer), Double.MAX_VALUE);
                     judge.assertThat(seconds.get(library + writer)).as(library + writer)
                             .isLessThan(floor + CHANCE_SECONDS);
                 }
