@@ -249,7 +249,7 @@ class HttpLibrariesTest {
         var command = language.writers();
         try (var cluster = calm(Cluster.of(3)).start()) {
             // Nobody listens on this port, and no other test can take it.
-            var url = prepare(cluster, "node") + "&http_port="
+            var url = prepare(cluster, language == Language.GO ? "pgx" : "libpq") + "&http_port="
                     + Ports.reserve(1, cluster.blueprint().home()).getFirst();
             assertThatThrownBy(() -> cluster.awaitPrimary().sql("app",
                     "select pg_replica.connection_string('" + language.word() + "')"))
