@@ -61,6 +61,12 @@ pgr_slotsync_conninfo(char *conninfo, size_t size, char **why)
 {
 	abort();
 }
+const char *
+pgr_slotsync_feedback(const char *message, int length)
+{
+	return message;
+}
+
 void
 pgr_slotsync_connected(void)
 {

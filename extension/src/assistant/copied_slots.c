@@ -15,6 +15,7 @@
 #include "storage/lwlock.h"
 
 #include "assistant/assistant.h"
+#include "assistant/logical_slots.h"
 #include "base/files.h"
 #include "base/guard.h"
 #include "base/text.h"
@@ -34,7 +35,7 @@ static bool
 is_to_copy(const ReplicationSlot *slot)
 {
 	return slot->in_use && SlotIsPhysical(slot) && slot->data.persistency == RS_PERSISTENT && !PgrSlotIsLost(slot) &&
-		   !pgr_slot_is_ours(slot);
+		   !pgr_slot_is_ours(slot) && pgr_slot_fate(slot) != PGR_SLOT_LEFT_BEHIND;
 }
 
 int

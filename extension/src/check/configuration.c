@@ -233,14 +233,11 @@ check_server(PgrProblems *problems)
 {
 	/* Since 17. */
 	const char *sync_slots = GetConfigOption("sync_replication_slots", true, false);
-	const char *feedback = GetConfigOption("hot_standby_feedback", false, false);
 
-	if (sync_slots != NULL && strcmp(sync_slots, "on") == 0 &&
-		!(pgr_settings_allow_failover_slots() && strcmp(feedback, "on") == 0))
+	if (sync_slots != NULL && strcmp(sync_slots, "on") == 0 && !pgr_settings_allow_failover_slots())
 		pgr_problem_add(problems, false, "sync_replication_slots", sync_slots,
-						"Set wal_level to logical and hot_standby_feedback to on, on every node.",
-						"it has no effect: wal_level is %s and hot_standby_feedback is %s",
-						GetConfigOption("wal_level", false, false), feedback);
+						"Set wal_level to logical on every node.", "it has no effect: wal_level is %s",
+						GetConfigOption("wal_level", false, false));
 	if (!enableFsync)
 		pgr_problem_add(problems, false, "fsync", "off", "Set fsync to on.",
 						"without it, what this node reports to have may be gone after a crash, so it is not counted");

@@ -16,10 +16,10 @@
 #include "replication/slot.h"
 
 #include "assistant/assistant.h"
+#include "assistant/logical_slots.h"
 #include "check/subjects.h"
 #include "remote/check_connections.h"
 #include "remote/query.h"
-#include "receiver/failover_slots.h"
 #include "settings/settings.h"
 #include "state/node_table.h"
 

@@ -27,6 +27,7 @@
 #include "fence/confirmed.h"
 #include "fence/fence.h"
 #include "fence/listed_files.h"
+#include "fence/opening.h"
 #include "fence/sync_readers.h"
 #include "state/node_table.h"
 #include "state/published_tables.h"
@@ -258,6 +259,8 @@ authentication(Port *port, int status)
 	/* Ours asks for tablespaces, so that a clone can join the quorum that reads wait for. */
 	if (am_db_walsender && !ours && !pgr_reads_are_allowed())
 		refuse_subscriber(name);
+	if (am_db_walsender && !ours)
+		pgr_opening_await_slots();
 	if (physical && nodes_role && is_of_a_receiver(name))
 		end_former_senders(name);
 	if (physical && is_of_a_receiver(name))

@@ -25,18 +25,21 @@
 
 #define WORKERS_WAIT_MS 60000
 #define LOGINS_WAIT_MS 1000 /* half of the connect_timeout in url() */
+#define READERS_WAIT_MS 5000
 #define GIVEN_UP PG_UINT64_MAX
 
 /* When the first process found recovery over and the fence closed; 0: none has yet. */
 static pg_atomic_uint64 *awaited_since;
 
 static pg_atomic_uint64 *logins_wait_until;
+volatile bool *pgr_slots_are_settled;
 
 void
 pgr_opening_init(void)
 {
 	awaited_since = pgr_shared_part(sizeof(pg_atomic_uint64));
 	logins_wait_until = pgr_shared_part(sizeof(pg_atomic_uint64));
+	pgr_slots_are_settled = pgr_shared_part(sizeof(bool));
 }
 
 int64
@@ -72,6 +75,23 @@ pgr_opening_await_at_login(PgrFenceShared *fence)
 		if (pg_atomic_read_u32(&fence->changes) != 0 || pg_atomic_read_u64(logins_wait_until) == 0)
 			break;
 		pgr_sleepers_sleep(until - pgr_now_ms(), PG_WAIT_EXTENSION);
+		CHECK_FOR_INTERRUPTS();
+	}
+}
+
+void
+pgr_opening_await_slots(void)
+{
+	int64 until = pgr_now_ms() + READERS_WAIT_MS;
+
+	/* A copy of a node has no assistant. */
+	while (!*pgr_slots_are_settled && !RecoveryInProgress() && pgr_config.original == NULL)
+	{
+		if (pgr_now_ms() > until)
+			ereport(ERROR, (errcode(ERRCODE_CANNOT_CONNECT_NOW),
+							errmsg("this new primary has not yet marked the logical slots that were left behind"),
+							errhint("Try again, and see the server log.")));
+		pg_usleep(10 * 1000L);
 		CHECK_FOR_INTERRUPTS();
 	}
 }

@@ -19,6 +19,10 @@ extern void pgr_opening_hold_logins(bool hold);
 /* At the end of a client's login, before it is told whether this server takes writes. */
 extern void pgr_opening_await_at_login(PgrFenceShared *fence);
 
+/* Whether this primary has taken the names of the logical slots that were left behind.  Until then readers wait. */
+extern volatile bool *pgr_slots_are_settled;
+extern void pgr_opening_await_slots(void);
+
 /* The server shuts down.  A background worker with a signal handler of its own would not notice that while it waits. */
 extern void pgr_opening_give_up(void);
 

@@ -12,6 +12,7 @@
 #include "replication/syncrep.h"
 
 #include "base/own_session.h"
+#include "assistant/logical_slots.h"
 #include "check/logical_slots.h"
 #include "check/subjects.h"
 #include "http/http.h"
@@ -57,9 +58,6 @@ static const char *const notes[][2] = {
 	{SLOTS "EXISTS (" SETTINGS "name = 'max_slot_wal_keep_size' AND source = 'default')",
 	 "Unless you set max_slot_wal_keep_size, these slots will lose their WAL before it fills the disk"},
 #if PG_VERSION_NUM >= 170000
-	{SLOTS "failover AND NOT " IS_STANDBY,
-	 "Unless sync_replication_slots and hot_standby_feedback are on for all servers, this one too, a change of the "
-	 "primary can lose these slots"},
 	{SLOTS "slot_type = 'logical' AND NOT synced AND NOT failover AND " IS_STANDBY,
 	 "A slot of the primary is not synchronized while this server has one of the same name. Drop copies here"},
 #endif
@@ -240,7 +238,7 @@ pgr_migration_notes(const PgrInstallation *it)
 			appendStringInfo(&text, "* %s: %s.\n", notes[i][1], list);
 	}
 	if ((libraries == NULL || strstr(libraries, "pg_failover_slots") == NULL) &&
-		(list = pgr_logical_slots_uncopied()) != NULL)
+		(list = pgr_logical_slots_here(PGR_SLOT_UNCOPIED))[0] != '\0')
 		appendStringInfo(
 			&text,
 			"* These logical slots will stay behind at each change of the primary: %s. " PGR_KEEP_LOGICAL_SLOTS "\n",

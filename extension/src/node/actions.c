@@ -316,6 +316,19 @@ allow_replication(const PgrAllowReplicationAction *action)
 	pgr_admission_allow(names, action->count);
 }
 
+/* The primary repeats its list several times a second. */
+static void
+note_logical_slots(const PgrNoteLogicalSlotsAction *action)
+{
+	PgrPublished *page = &pgr_published[PGR_PUBLISHED_SLOTS];
+
+	if (pg_atomic_read_u64(&page->at_ms) != 0 && page->length == action->length &&
+		memcmp(page->data, action->list, action->length) == 0)
+		return;
+	pgr_published_write(page, action->list, action->length);
+	pgr_assistant_wake();
+}
+
 /* These actions need a running PostgreSQL. */
 static void
 run_on_postgres(PgrLoop *loop, const PgrAction *action)
@@ -336,6 +349,9 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 			break;
 		case PGR_ACTION_AllowDecoding:
 			pgr_failover_slots_allow(action->AllowDecoding.end);
+			break;
+		case PGR_ACTION_NoteLogicalSlots:
+			note_logical_slots(&action->NoteLogicalSlots);
 			break;
 		case PGR_ACTION_CopySlots:
 			pgr_assistant_copy_slots(action->CopySlots.slots, action->CopySlots.count);

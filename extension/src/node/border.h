@@ -413,6 +413,15 @@ pgr_event_failover_slots_seen(PgrWriter *to, int count)
 	pgr_put_u32(to, count);
 }
 
+static inline void
+pgr_event_logical_slots_seen(PgrWriter *to, const char *list, const char *copied, const char *uncopied)
+{
+	pgr_event_begin(to, 70);
+	pgr_put_str(to, list);
+	pgr_put_str(to, copied);
+	pgr_put_str(to, uncopied);
+}
+
 /* False: the state directory's files could not be read, or are too large. */
 extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *problem, size_t size);
 
@@ -479,6 +488,7 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(45, TryLogin, STR(node) BOOL(port_only) BOOL(after_restart))                              \
 	ACTION(46, TryStart, STR(primary))                                                               \
 	ACTION(50, KeepReaders, I64(until_ms) I64(end))                                                  \
+	ACTION(54, NoteLogicalSlots, BYTES(list))                                                        \
 	ACTION(55, HoldLogins, )                                                                         \
 	ACTION(56, Vouch, BOOL(for_standbys) BOOL(for_own_wal) BOOL(has_primary))                        \
 	ACTION(60, Notice, I64(request_id) TEXT(text))

@@ -10,8 +10,10 @@
 #include "utils/wait_event.h"
 #include "utils/timestamp.h"
 
+#include "assistant/logical_slots.h"
 #include "base/clock.h"
 #include "fence/drain.h"
+#include "fence/opening.h"
 #include "node/border.h"
 #include "node/loop.h"
 #include "node/shutdown.h"
@@ -21,6 +23,7 @@
 #include "restart/restart.h"
 #include "state/findings.h"
 
+#define LOGICAL_SLOTS_EVERY_MS 200
 #define SLOTS_EVERY_MS 10000
 
 void
@@ -103,13 +106,49 @@ pgr_loop_tell_zone(PgrLoop *loop)
 	pgr_loop_step(loop);
 }
 
+/* Before a new primary has taken the names of the slots that it lacks, its list would make the standbys forget them. */
+static void
+tell_logical_slots(PgrLoop *loop)
+{
+	static char *told = NULL;
+	static int64 due_ms = 0;
+	char *list;
+
+	if (loop->broken || loop->seen.phase != PGR_POSTGRES_PRIMARY || !*pgr_slots_are_settled)
+		return;
+	list = pgr_logical_slots_here(PGR_SLOT_ANY);
+	if (told == NULL || strcmp(list, told) != 0)
+	{
+		free(told);
+		told = strdup(list);
+		due_ms = 0;
+		pgr_assistant_wake();
+	}
+	/* A standby that has just begun to follow may be promoted in a moment. */
+	if (pgr_now_ms() >= due_ms)
+	{
+		char *copied = pgr_logical_slots_here(PGR_SLOT_COPIED);
+		char *uncopied = pgr_logical_slots_here(PGR_SLOT_UNCOPIED);
+
+		due_ms = pgr_now_ms() + (list[0] != '\0' ? LOGICAL_SLOTS_EVERY_MS : SLOTS_EVERY_MS);
+		pgr_event_logical_slots_seen(&loop->event, list, copied, uncopied);
+		pfree(copied);
+		pfree(uncopied);
+		pgr_loop_step(loop);
+	}
+	pfree(list);
+}
+
 void
 pgr_loop_tell_failover_slots(PgrLoop *loop)
 {
 	static int told = 0;
 	int count;
 
-	if (loop->child || loop->broken || pgr_is_last_voter || (count = pgr_failover_slots_count()) == told)
+	if (loop->child || pgr_is_last_voter)
+		return;
+	tell_logical_slots(loop);
+	if (loop->broken || (count = pgr_failover_slots_count()) == told)
 		return;
 	told = count;
 	pgr_event_failover_slots_seen(&loop->event, count);

@@ -29,6 +29,7 @@
 #include "utils/guc.h"
 
 #include "assistant/assistant.h"
+#include "assistant/logical_slots.h"
 #include "base/process.h"
 #include "remote/conninfo.h"
 #include "remote/other_cluster.h"
@@ -37,13 +38,6 @@
 #include "settings/settings.h"
 #include "state/node_table.h"
 #include "state/shared_memory.h"
-
-bool
-pgr_is_failover_slot(const ReplicationSlot *slot)
-{
-	return SlotIsLogical(slot) &&
-		   (PGR_SINCE_17(slot->data.failover ||) GetConfigOption(PGR_SLOT_EXTENSION_SETTING, true, false) != NULL);
-}
 
 /* Without locks, for the voting loop: a slot that changes meanwhile is counted right the next time. */
 int
@@ -55,8 +49,8 @@ pgr_failover_slots_count(void)
 	{
 		const ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
 
-		count += slot->in_use && pgr_is_failover_slot(slot) && slot->data.persistency == RS_PERSISTENT &&
-				 !PgrSlotIsLost(slot);
+		count += pgr_slot_fate(slot) == PGR_SLOT_COPIED &&
+				 (!RecoveryInProgress() || pgr_logical_slots_has_copied(NameStr(slot->data.name), true));
 	}
 	return count;
 }
@@ -68,6 +62,8 @@ pgr_failover_slots_count(void)
 #define TURN_MS 50
 #define TURN_UNUSED_MS 250
 
+#define SYNC_SETTING "sync_replication_slots"
+
 /* In shared memory, which is cleared before a primary can become a standby. */
 static pg_atomic_uint64 *required_wal = NULL;
 
@@ -77,12 +73,28 @@ pgr_failover_slots_allow(XLogRecPtr end)
 	pg_atomic_write_u64(required_wal, end);
 }
 
+/* The operator's hot_standby_feedback. */
+static bool feedback_is_asked_for = true;
+
+/*
+ * PostgreSQL copies slots only with hot_standby_feedback.  So its variable stays true, the setting gets another one,
+ * and pgr_slotsync_feedback() leaves out what nobody needs.
+ */
 void
 pgr_failover_slots_init(void)
 {
 	required_wal = pgr_shared_part(sizeof(*required_wal));
-	if (pgr_settings_allow_failover_slots())
-		pgr_process_register_worker("pg_replica failover slots", "pgr_failover_slots_main", 1);
+	if (!pgr_settings_allow_failover_slots())
+		return;
+	pgr_process_register_worker("pg_replica failover slots", "pgr_failover_slots_main", 1);
+	feedback_is_asked_for = hot_standby_feedback;
+	PgrSettingAs(bool, pgr_find_setting("hot_standby_feedback"))->variable = &feedback_is_asked_for;
+	hot_standby_feedback = true;
+	/* Otherwise the postmaster would log again and again that the worker cannot start. */
+	if (wal_level < WAL_LEVEL_LOGICAL || !pgr_config.valid || pgr_config.restored || pgr_config.original != NULL)
+		return;
+	PgrSettingAs(bool, pgr_find_setting(SYNC_SETTING))->boot_val = true;
+	SetConfigOption(SYNC_SETTING, "on", PGC_POSTMASTER, PGC_S_DYNAMIC_DEFAULT);
 }
 
 /* ---- the primary ---------------------------------------------------- */
@@ -152,12 +164,12 @@ confirmed_by_majority(void)
 }
 
 static bool
-is_waited_for(void)
+has_failover_slot(void)
 {
 	ReplicationSlot slot;
 
 	for (int i = 0; pgr_slot_next(&i, &slot);)
-		if (slot.data.failover)
+		if (pgr_is_failover_slot(&slot))
 			return true;
 	return false;
 }
@@ -178,7 +190,7 @@ advance(void)
 		ReplicationSlotsComputeRequiredLSN();
 		ConditionVariableBroadcast(&WalSndCtl->wal_confirm_rcv_cv);
 	}
-	if (!is_waited_for())
+	if (!has_failover_slot())
 		return TURN_UNUSED_MS;
 	return confirmed < GetFlushRecPtr(NULL) ? TURN_BEHIND_MS : TURN_MS;
 }
@@ -233,6 +245,28 @@ pgr_failover_slots_main(Datum argument)
 
 /* ---- a standby's slot sync worker ----------------------------------- */
 
+/* The message 'h' has the time, and then an xmin with its epoch for queries, and one for slots. */
+const char *
+pgr_slotsync_feedback(const char *message, int length)
+{
+	static char less[1 + 3 * sizeof(int64)];
+
+	if (feedback_is_asked_for || length != sizeof(less) || message[0] != 'h')
+		return message;
+	memcpy(less, message, sizeof(less));
+	memset(less + 1 + sizeof(int64), 0, (has_failover_slot() ? 1 : 2) * sizeof(int64));
+	return less;
+}
+
+/* By default the worker logs in to the primary only while there is a slot to copy, or a copy to drop. */
+static bool
+is_idle(void)
+{
+	return PgrAmSlotSync() && pgr_find_setting(SYNC_SETTING)->source <= PGC_S_DYNAMIC_DEFAULT &&
+		   (GetConfigOption(PGR_SLOT_EXTENSION_SETTING, true, false) != NULL ||
+			!(pgr_logical_slots_has_copied("", false) || has_failover_slot()));
+}
+
 static void
 forget_me(int code, Datum argument)
 {
@@ -267,13 +301,14 @@ mark_as_copies(bool synced)
  * other site.  The worker waits, because after an error it would be started again every ten seconds.
  */
 static void
-wait_while_following(void)
+wait_while_needless(void)
 {
 	PgrUpstream upstream;
 
-	while (pgr_gate_upstream(&upstream) && pgr_is_other_cluster(upstream.node))
+	while (pgr_gate_upstream(&upstream) && (pgr_is_other_cluster(upstream.node) || is_idle()))
 	{
-		mark_as_copies(false);
+		if (pgr_is_other_cluster(upstream.node))
+			mark_as_copies(false);
 		if (!PgrAmSlotSync())
 			return;
 		/* Postgres starts another one, if the new settings ask for it. */
@@ -299,7 +334,9 @@ pgr_slotsync_conninfo(char *conninfo, size_t size, char **why)
 		before_shmem_exit(forget_me, (Datum) 0);
 		pg_atomic_exchange_u32(&pgr_gate->slotsync_pid, MyProcPid);
 	}
-	wait_while_following();
+	wait_while_needless();
+	if (is_idle())
+		proc_exit(0);
 	if (pgr_gate_upstream(&upstream) &&
 		pgr_conninfo(conninfo, size, pgr_node_number(upstream.node), PGR_DATABASE, "pg_replica slotsync worker"))
 		return true;
@@ -327,6 +364,8 @@ exec_with_own_positions(WalReceiverConn *conn, const char *query, const int n_ty
 
 	if (strstr(query, FIRST_COLUMNS POSITION ",") != query)
 		return original_exec(conn, query, n_types, types);
+	if (is_idle())
+		proc_exit(0);
 	initStringInfo(&changed);
 	appendStringInfoString(&changed, FIRST_COLUMNS "CASE WHEN " POSITION " IS NULL THEN NULL");
 	for (int i = 0; pgr_slot_next(&i, &slot);)
@@ -377,6 +416,12 @@ pgr_slotsync_conninfo(char *conninfo, size_t size, char **why)
 void
 pgr_slotsync_connected(void)
 {
+}
+
+const char *
+pgr_slotsync_feedback(const char *message, int length)
+{
+	return message;
 }
 
 #endif

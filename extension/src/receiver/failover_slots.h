@@ -8,10 +8,7 @@
 #ifndef PGR_FAILOVER_SLOTS_H
 #define PGR_FAILOVER_SLOTS_H
 
-#include "replication/slot.h"
-
-/* Whether PostgreSQL or pg_failover_slots copies this logical slot from the primary to the standbys. */
-extern bool pgr_is_failover_slot(const ReplicationSlot *slot);
+#include "access/xlogdefs.h"
 
 /* In _PG_init: registers the worker where they are possible. */
 extern void pgr_failover_slots_init(void);
@@ -20,7 +17,7 @@ extern void pgr_failover_slots_init(void);
 extern void pgr_failover_slots_allow(XLogRecPtr end);
 extern PGDLLEXPORT void pgr_failover_slots_main(Datum argument);
 
-/* The failover slots of this server that are persistent and valid.  Does not wait for a lock. */
+/* The failover slots of this server that are usable; on a standby, the copies.  Does not wait for a lock. */
 extern int pgr_failover_slots_count(void);
 
 /*
@@ -29,5 +26,8 @@ extern int pgr_failover_slots_count(void);
  */
 extern bool pgr_slotsync_conninfo(char *conninfo, size_t size, char **why);
 extern void pgr_slotsync_connected(void);
+
+/* In the WAL receiver: the message to send in place of this one. */
+extern const char *pgr_slotsync_feedback(const char *message, int length);
 
 #endif /* PGR_FAILOVER_SLOTS_H */

@@ -501,7 +501,7 @@ gate_send(WalReceiverConn *conn, const char *buffer, int nbytes)
 		return;
 	}
 	leave_if_past_fork();
-	buffer = pgr_dead_stream_ping(buffer, nbytes);
+	buffer = pgr_dead_stream_ping(pgr_slotsync_feedback(buffer, nbytes), nbytes);
 	pg_atomic_exchange_u32(&pgr_gate->sender_pid, MyProcPid);
 	pg_memory_barrier();
 	if (was_closed())

@@ -277,6 +277,17 @@ ensure_slot(PgrQuery *query)
 	return pgr_query_ask(query, sql, NULL, NULL);
 }
 
+/* No logical slot is copied between sites.  The list is as in assistant/logical_slots.h. */
+static const char *const slots_sql =
+	"select coalesce(string_agg('-' || slot_name || ' ', ''), '') from pg_replication_slots "
+	"where (slot_type = 'logical' or two_phase) and not temporary and slot_name !~ '^pg_[0-9]+_sync_[0-9]+_[0-9]'";
+
+static void
+take_slots(char *const *values, void *argument)
+{
+	pgr_published_write(&pgr_published[PGR_PUBLISHED_SLOTS], (uint8 *) values[0], (int32) strlen(values[0]));
+}
+
 static void
 take_sample(char *const *values, void *here)
 {
@@ -400,6 +411,8 @@ look(PgrQuery *query, PgrOtherCluster *seen)
 	patience_ends_ms = pgr_now_ms() + ANSWER_WITHIN_MS;
 	if ((is_followed() && !ensure_slot(query)) || !pgr_query_ask(query, facts_sql, take_facts, seen))
 		return false;
+	if (is_followed() && !pgr_witness && !pgr_query_ask(query, slots_sql, take_slots, NULL))
+		return seen->reached = false;
 	if (here.timeline == 0 || here.system_identifier != seen->system_identifier)
 		seen->checkpointed = false;
 	else if (seen->reached && !(compare_wal(query, seen, here) && look_for_missing_forks(query, seen, here.timeline)))

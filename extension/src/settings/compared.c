@@ -35,7 +35,6 @@ const PgrCompared pgr_compared[] = {
 	{"wal_level", PGR_AS_IT_IS, "logical replication ends unless it is logical"},
 	{"archive_mode", PGR_ARCHIVING, "WAL may be missing in the archive, and with it every restore to a later moment"},
 	{"summarize_wal", PGR_AS_IT_IS, "incremental backups fail where it was off"},
-	{"sync_replication_slots", PGR_AS_IT_IS, "logical subscriptions find no slot where it was off"},
 	{"track_commit_timestamp", PGR_AS_IT_IS, "times of commits are not known where it is off"},
 	{"synchronous_commit", PGR_AS_IT_IS, DURABILITY},
 	{"pg_replica.sync_mode", PGR_SYNC, DURABILITY},

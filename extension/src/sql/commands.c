@@ -18,7 +18,6 @@
 #include "utils/snapmgr.h"
 
 #include "base/call_log.h"
-#include "check/logical_slots.h"
 #include "check/subjects.h"
 #include "fence/fence.h"
 #include "node/worker.h"
@@ -233,7 +232,7 @@ pgr_sql_switchover(PG_FUNCTION_ARGS)
 	bool dry_run = PG_NARGS() > 2 && is_true(fcinfo, 2); /* 1.0.0 has two arguments */
 
 	if (dry_run)
-		return pgr_logical_slots_append(request_unlogged(fcinfo, "can_take_over", 1, arguments));
+		return request_unlogged(fcinfo, "can_take_over", 1, arguments);
 	return request(fcinfo, "switchover", is_true(fcinfo, 1) ? 2 : 1, arguments);
 }
 
@@ -243,24 +242,22 @@ pgr_sql_restart(PG_FUNCTION_ARGS)
 {
 	const char *options[2];
 	int n = 0;
-	Datum reply;
 	PgrLowering lowering;
 	bool lowers = pgr_lowering_is_wanted(&lowering);
 
 	if (!is_true(fcinfo, 0))
 		pgr_call_log("restart", is_true(fcinfo, 1) ? "all" : "");
 	if (lowers && is_true(fcinfo, 0))
-		return pgr_logical_slots_append(CStringGetTextDatum(
+		return CStringGetTextDatum(
 			psprintf("all nodes restart, the primary last, to lower %s; whether they would start is tested then",
-					 lowering.words)));
+					 lowering.words));
 	if (lowers)
 		pgr_lowering_prepare(&lowering);
 	if (is_true(fcinfo, 0))
 		options[n++] = "dry_run";
 	if (is_true(fcinfo, 1) || lowers)
 		options[n++] = "all";
-	reply = request_within(fcinfo, RESTARTS_WITHIN_MS, "restart", n, options);
-	return is_true(fcinfo, 0) ? pgr_logical_slots_append(reply) : reply;
+	return request_within(fcinfo, RESTARTS_WITHIN_MS, "restart", n, options);
 }
 
 /* An operator who pauses is often about to restart the primary. */

@@ -21,7 +21,8 @@
 #define PGR_PUBLISHED_FILES 4
 #define PGR_PUBLISHED_EXTENSIONS 5
 #define PGR_PUBLISHED_SHARED 6 /* shared_settings/shared_settings.c */
-#define PGR_PUBLISHED_ALL 7
+#define PGR_PUBLISHED_SLOTS 7  /* the primary's logical slots, as a standby has heard them */
+#define PGR_PUBLISHED_ALL 8
 
 /* One page.  Tables are encoded as in the action Publish. */
 typedef struct PgrPublished

@@ -142,6 +142,10 @@ public final class HostActionCodec {
                 out.u8(23);
                 out.list(nodes, HostEventCodec::writeListed);
             }
+            case Action.NoteLogicalSlots(var list) -> {
+                out.u8(54);
+                out.str(list);
+            }
             case Action.CopySlots(var slots) -> {
                 out.u8(25);
                 out.list(slots, HostActionCodec::writeSlot);
@@ -339,6 +343,7 @@ public final class HostActionCodec {
             case 35 -> new Action.PrimaryIsAt(Words.readLsn(in));
             case 38 -> new Action.Remember(Words.readTimeline(in), Words.readTimeline(in), Words.readLsn(in));
             case 50 -> new Action.KeepReaders(in.i64(), Words.readLsn(in));
+            case 54 -> new Action.NoteLogicalSlots(in.str());
             case 55 -> new Action.HoldLogins();
             case 56 -> new Action.Vouch(in.bool(), in.bool(), in.bool());
             case 60 -> new Action.Notice(in.i64(), in.str());

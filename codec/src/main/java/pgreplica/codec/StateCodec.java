@@ -288,6 +288,9 @@ final class StateCodec {
         out.u8(InstanceCodec.phaseNumber(state.slots().phase()));
         out.list(state.slots().names(), ByteWriter::str);
         out.i64(state.slots().atMillis());
+        out.str(state.slots().logical().list());
+        out.str(state.slots().logical().copied());
+        out.str(state.slots().logical().uncopied());
         out.list(state.slots().lacks(), (to, lack) -> {
             to.str(lack.node().name());
             to.str(lack.slot());

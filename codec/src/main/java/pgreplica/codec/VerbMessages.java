@@ -67,6 +67,7 @@ final class VerbMessages {
                 }
                 request(out, NO_ID, "slots_of_others", words);
             }
+            case PeerMessage.LogicalSlots(var list) -> request(out, NO_ID, "logical_slots", List.of(list));
             case PeerMessage.Overloaded(var silence, var millis) ->
                 request(out, NO_ID, "overloaded", List.of(Long.toString(silence), Long.toString(millis)));
             case PeerMessage.AnswersLate(var millis) ->
@@ -112,6 +113,7 @@ final class VerbMessages {
             case "appointments", "appointments_question" ->
                 new PeerMessage.Appointments(marks(words), !verb.equals("appointments"));
             case "slots_of_others" -> new PeerMessage.SlotsOfOthers(slots(words));
+            case "logical_slots" -> new PeerMessage.LogicalSlots(word(words, 0));
             case "overloaded" ->
                 new PeerMessage.Overloaded(Words.number(word(words, 0), 10), Words.number(word(words, 1), 10));
             case "answers_late" -> new PeerMessage.AnswersLate(Words.number(word(words, 0), 10));

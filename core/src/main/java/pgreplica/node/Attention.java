@@ -61,6 +61,7 @@ final class Attention {
                     .filter(before -> before.state() == status.state() && before.reason().equals(status.reason()))
                     .isPresent();
             case PeerMessage.Verdict _, PeerMessage.SlotsOfOthers _, PeerMessage.CommitsEnd _ -> true;
+            case PeerMessage.LogicalSlots _ -> true;
             default -> false;
         };
     }
@@ -72,7 +73,7 @@ final class Attention {
                     || action instanceof Action.Publish || action instanceof Action.EnsureSlots
                     || action instanceof Action.NoteFloor || action instanceof Action.CopySlots
                     || action instanceof Action.PrimaryIsAt || action instanceof Action.Remember
-                    || action instanceof Action.KeepReaders;
+                    || action instanceof Action.KeepReaders || action instanceof Action.NoteLogicalSlots;
             if (!daily) return false;
         }
         return true;

@@ -97,6 +97,7 @@ final class Inbox {
             case PeerMessage.ServerWaitsQuestion() -> StartTrial.asked(turn, from);
             case PeerMessage.RestartServer(var startedMillis) -> RollingRestart.obey(turn, from, startedMillis);
             case PeerMessage.Appointments appointments -> SetBack.heard(turn, envelope, appointments);
+            case PeerMessage.LogicalSlots(var list) -> SlotsOfOthers.heardLogical(turn, from, list);
             case PeerMessage.SlotsOfOthers(var slots) -> SlotsOfOthers.heard(turn, from, slots);
             case PeerMessage.LossAccepted(var term) -> Leading.announced(turn, term, Origin.APPROVED_HANDOVER);
             case PeerMessage.WaitIsOver(var term) -> Leading.announced(turn, term, Origin.HANDOVER);

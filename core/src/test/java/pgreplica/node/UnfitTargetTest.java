@@ -132,7 +132,7 @@ class UnfitTargetTest {
 
     @Test
     void aSwitchoverThatWasGivenUpDoesNotBlockAFailover() {
-        cluster.give("n1", new Event.FailoverSlotsSeen(1));
+        for (var node : List.of("n1", "n2")) cluster.give(node, new Event.FailoverSlotsSeen(1));
         lagFor(1000, "n2", "n3");
         cluster.give("n1", request(1, "switchover", "n2"));
         lagFor(3500, "n2", "n3");

@@ -23,7 +23,7 @@ class DifferentialSlots {
     @Guards(P14)
     void aSlotThatIsAheadOfThePrimaryDiffersAsThePageSays() throws Exception {
         Comparison.of("slots", builder -> builder.set("wal_level", "logical").set("hot_standby_feedback", "on")
-                .set("autovacuum", "off"), side -> {
+                .set("sync_replication_slots", "off").set("autovacuum", "off"), side -> {
                     side.useSlots();
                     var former = side.primary();
                     var ahead = side.standby();
@@ -39,6 +39,13 @@ class DifferentialSlots {
                         }
                         side.note("position is kept on the " + standby.getKey(),
                                 node.sql(POSITION).single().equals(before));
+                    }
+                    var uncopied = "select pg_create_logical_replication_slot('audit', 'pgoutput') is null";
+                    var last = side.primary();
+                    last.sql(uncopied);
+                    last.stop();
+                    try (var session = Side.session(side.replace(last))) {
+                        side.note("making a slot again that was left behind", Side.outcome(session, uncopied));
                     }
                 }).isAsThePageSays();
     }

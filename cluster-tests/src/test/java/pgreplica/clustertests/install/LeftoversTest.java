@@ -71,12 +71,12 @@ class LeftoversTest {
 
     /**
      * Nobody reads from the slot any more, but through feedback it keeps rows on the new primary, which has no such
-     * slot.
+     * slot. The former primary has no list of its slots, as after release 1.8.0, and so does not drop it.
      */
     @Test
     @Guards(P11)
     @Tag("long")
-    void checkOnTheNewPrimaryNamesALogicalSlotThatTheFormerOneHas() {
+    void checkOnTheNewPrimaryNamesALogicalSlotThatTheFormerOneHas() throws Exception {
         try (var cluster = Cluster.of(3).set("wal_level", "logical").set("hot_standby_feedback", "on")
                 .set("wal_receiver_status_interval", "1s").start()) {
             var former = cluster.awaitWhole().awaitPrimary();
@@ -87,8 +87,10 @@ class LeftoversTest {
             Await.condition("the standbys' feedback is recent", LIMIT, () -> "t".equals(former.sql(isPast).single()),
                     cluster::describe);
             former.sql("select pg_create_logical_replication_slot('orders', 'test_decoding')");
-            former.sql("select pg_replica.failover()");
+            former.stop();
             var next = cluster.awaitPrimaryOtherThan(former);
+            Files.deleteIfExists(former.files().state().resolve("logical_slots"));
+            former.start();
             cluster.awaitWhole();
             assertThat(problem(next, "rows kept for standbys")).isEmpty();
             // A million transactions, most of them inside of one.

@@ -64,8 +64,8 @@ class MigrationChecksTest {
             assertThat(first.sql("select value from pg_replica.check() where setting = 'logical slots' and not ok")
                     .single()).isEqualTo("cdc");
             for (var node : cluster.nodes())
-                assertThat(node.sql("select pg_replica.switchover('n2', dry_run => true)").single())
-                        .endsWith("behind: cdc");
+                assertThatThrownBy(() -> node.sql("select pg_replica.switchover('" + cluster.others(first).getFirst()
+                        + "', dry_run => true)")).hasMessageContaining("nothing copies cdc");
         }
     }
 
@@ -154,7 +154,7 @@ class MigrationChecksTest {
                 primary.sql("select pg_create_physical_replication_slot('n2')");
                 primary.sql("select pg_create_logical_replication_slot('cdc', 'pgoutput', failover => true)");
                 reload(primary, Map.of("synchronized_standby_slots", "n2"));
-                assertThat(install(primary, found(cluster))).containsPattern("sync_replication_slots .*: cdc")
+                assertThat(install(primary, found(cluster))).doesNotContain("each change of the primary: cdc")
                         .contains("synchronized_standby_slots in " + primary.files().config());
             }
             reload(primary, Map.of(waitsFor, "n2"));

@@ -250,8 +250,8 @@ class FailoverSlotsTest {
                 return first.sql("select problem from pg_replica.check() where setting = 'failover slots'").column(0)
                         .equals(List.of(lacks));
             }, first::describe);
-            assertThat(first.sql("select pg_replica.switchover('" + lacking + "', dry_run => true)").single())
-                    .endsWith(lacks);
+            assertThatThrownBy(() -> first.sql("select pg_replica.switchover('" + lacking + "', dry_run => true)"))
+                    .hasMessageContaining(lacks);
             first.stop();
             assertThat(cluster.awaitPrimaryOtherThan(first)).isNotEqualTo(lacking);
         }
@@ -308,11 +308,11 @@ class FailoverSlotsTest {
     }
 
     private static ClusterBuilder publisher(String syncMode) {
-        var builder = Cluster.of(3).syncMode(syncMode).set("hot_standby_feedback", "on")
-                .set("sync_replication_slots", "on");
+        var builder = Cluster.of(3).syncMode(syncMode);
         assumeTrue(builder.majorVersion() >= 17, "slots survive a failover since 17");
         // Since 19 the first logical slot turns logical decoding on.
-        return builder.set("wal_level", builder.majorVersion() >= 19 ? "replica" : "logical");
+        return builder.majorVersion() >= 19 ? builder.set("wal_level", "replica").set("sync_replication_slots", "on")
+                : builder.set("wal_level", "logical");
     }
 
     private static Node subscribe(Cluster subscriber, Cluster cluster) {

@@ -80,10 +80,17 @@ class SecondSiteTest {
             primary.sql("select pg_replica.follow_cluster()");
             follow("Planned switchover between sites", 1, second);
             awaitFollowing(first, second);
-            Await.condition("no slot counts as synchronized", LIMIT, () -> count(first.nodes(),
-                    "select count(*) from pg_replication_slots where failover and not synced") == 2, first::describe);
+            assertThatThrownBy(() -> second.awaitPrimary()
+                    .sql("select pg_create_logical_replication_slot('cdc', 'pgoutput')"))
+                    .as("its reader must not go on there").hasMessageContaining("already exists");
+            second.awaitPrimary().sql("select pg_drop_replication_slot('cdc')");
+            Await.condition("the former primary has dropped its slot, and the copy does not count as one", LIMIT,
+                    () -> count(List.of(primary), "select count(*) from pg_replication_slots where failover") == 0
+                            && count(first.nodes(),
+                                    "select count(*) from pg_replication_slots where failover and not synced") == 1,
+                    first::describe);
             var marks = first.nodes().stream().collect(Collectors.toMap(node -> node, Node::logMark));
-            for (var node : first.nodes()) {
+            for (var node : first.others(primary)) {
                 assertThat(node.sql("select value from pg_replica.check() where not ok").column(0)).contains("cdc");
                 node.sql("select pg_drop_replication_slot('cdc')");
             }

@@ -150,8 +150,8 @@ class RequestedFailoverTest {
     }
 
     /**
-     * Lessons 35, 37: a logical slot keeps WAL for nobody on the former primary, and nobody would know. A physical one
-     * is a copy there from now on.
+     * Lessons 35, 37: a slot on a standby keeps WAL for nobody, and nobody would know. A former primary drops its
+     * logical slot, and a physical one is a copy there from now on.
      */
     @Test
     @Guards(P10)
@@ -167,22 +167,24 @@ class RequestedFailoverTest {
             assertThat(slotsOfOthers(former)).containsExactly(List.of("subscriber, backup", "t"));
             Await.condition("the standbys have copies", Cluster.PRIMARY_LIMIT, () -> cluster.others(former).stream()
                     .allMatch(standby -> has(standby, "backup")), cluster::describe);
-            former.sql("select pg_replica.switchover('" + cluster.others(former).getLast() + "')");
-            var next = cluster.awaitPrimaryOtherThan(former);
-            cluster.awaitWhole();
-            assertThat(slotsOfOthers(next)).containsExactly(List.of("backup", "t"));
-            assertThat(slotsOfOthers(former)).containsExactly(List.of("subscriber", "f"));
-            // With this slot left, no server starts at a lower level.
+            assertThat(slotsOfOthers(cluster.others(former).getFirst())).containsExactly(List.of("reports", "f"));
+            // With a logical slot, no server starts at a lower level.
             former.sql("alter system set wal_level = replica");
             former.sql("select pg_reload_conf()");
-            Await.condition(former + " waits for a restart", Cluster.PRIMARY_LIMIT, () -> next
+            Await.condition(former + " waits for a restart", Cluster.PRIMARY_LIMIT, () -> former
                     .sql("select count(*) from pg_replica.members() where pending_restart = 'wal_level'").single()
                     .equals("1"), cluster::describe);
-            assertThatThrownBy(() -> next.sql("select pg_replica.restart()"))
+            assertThatThrownBy(() -> former.sql("select pg_replica.restart()"))
                     .hasMessageContaining("restart was refused: " + former).hasMessageContaining("\"subscriber\"");
             former.sql("alter system reset wal_level");
             former.sql("select pg_reload_conf()");
-            former.sql("select pg_drop_replication_slot('subscriber')");
+            former.sql("select pg_replica.switchover('" + cluster.others(former).getLast() + "', allow_loss => true)");
+            var next = cluster.awaitPrimaryOtherThan(former);
+            cluster.awaitWhole();
+            Await.condition("only the name of the logical slot is left", Cluster.PRIMARY_LIMIT,
+                    () -> has(next, "subscriber") && !has(former, "subscriber"), cluster::describe);
+            next.sql("select pg_drop_replication_slot('subscriber')");
+            assertThat(slotsOfOthers(next)).containsExactly(List.of("backup", "t"));
             assertThat(slotsOfOthers(former)).containsExactly(List.of("none", "t"));
 
             // A tool that archives WAL goes on with the next primary, without a gap.

@@ -66,6 +66,17 @@ public final class SwitchoverTarget {
                 .or(() -> wal);
     }
 
+    /** Why a switchover or a rolling restart must not go to this node: a logical slot would stay behind. */
+    public static Optional<String> leavesSlotsBehind(Turn turn, NodeId node) {
+        String uncopied = turn.slots.logical().uncopied();
+        var cause = uncopied.isEmpty()
+                ? failoverSlotsAtStake(turn, node).map(lacks -> lacks + " (" + turn.slots.logical().copied()
+                        + "). Let the readers receive a change, and wait for the row \"failover slots\" of check()")
+                : Optional.of("nothing copies " + uncopied + ". Have that done (logical-replication.md)");
+        return cause.map(why -> "a logical slot would stay behind: " + why + "; or keep the primary: pause(), "
+                + "restart each server yourself, resume(); or give the slot up: drop it, or call failover()");
+    }
+
     public static Optional<String> walAtStake(Turn turn, NodeId node) {
         var slots = turn.slots.lackedBy(node);
         return slots.isEmpty() ? Optional.empty()

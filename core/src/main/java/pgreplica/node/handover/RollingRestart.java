@@ -119,8 +119,10 @@ public final class RollingRestart {
             if (awaited.isPresent()) return Optional.of("has to wait: " + awaited.get());
         }
         if (node.equals(turn.self())) {
-            return SwitchoverTarget.best(turn).isPresent() ? refusedLogin(turn)
-                    : Optional.of("is the primary, and no standby can take over from it");
+            var target = SwitchoverTarget.best(turn);
+            if (target.isEmpty()) return Optional.of("is the primary, and no standby can take over from it");
+            return SwitchoverTarget.leavesSlotsBehind(turn, target.get()).map(why -> "is the primary, and " + why)
+                    .or(() -> refusedLogin(turn));
         }
         if (!isWell(turn, node)) return Optional.of("does not stream from the primary; see pg_replica.members()");
         if (server.equals(ServerStart.UNKNOWN))

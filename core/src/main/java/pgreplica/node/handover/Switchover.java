@@ -101,7 +101,8 @@ public final class Switchover {
                             + SwitchoverTarget.stalled(turn) + Collations.heldBack(turn)
                             + "; pg_replica.check() on each standby says what to repair, such as a closed port here");
         }
-        return cannotTakeOver(turn, request.target().get());
+        return cannotTakeOver(turn, request.target().get()).or(() -> request.lossAllowed() ? Optional.empty()
+                : SwitchoverTarget.leavesSlotsBehind(turn, request.target().get()));
     }
 
     static Optional<String> cannotTakeOver(Turn turn, NodeId target) {
@@ -125,6 +126,8 @@ public final class Switchover {
         var obstacle = barred || gone || stalled ? cannotTakeOver(turn, target)
                 : LoginTrial.obstacle(turn, target)
                         .filter(_ -> handover.cause() != Cause.UNREACHABLE && !RequiredWalChange.isLossAccepted(turn));
+        if (obstacle.isEmpty() && mustKeepSlots(turn, handover))
+            obstacle = SwitchoverTarget.leavesSlotsBehind(turn, target);
         if (obstacle.isEmpty()) return;
         var next = SwitchoverTarget.best(turn);
         if (prepares && next.isPresent() && !isNamed(turn, target)) {
@@ -134,6 +137,15 @@ public final class Switchover {
         } else if (!handover.stopWaits()) {
             Stages.stay(turn, obstacle.get(), " when that is fixed");
         }
+    }
+
+    /** A slot may be made while the handover is prepared. */
+    private static boolean mustKeepSlots(Turn turn, HandingOver handover) {
+        boolean must = handover.cause() == Cause.RESTART;
+        for (var request : turn.requests.values())
+            must |= request.handsOver() && request.target().isPresent() && request.refusal().isEmpty()
+                    && !request.lossAllowed();
+        return must && !handover.stopWaits();
     }
 
     private static boolean isNamed(Turn turn, NodeId target) {

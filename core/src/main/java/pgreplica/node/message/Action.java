@@ -110,6 +110,9 @@ public sealed interface Action {
      */
     record CopySlots(List<Slot> slots) implements ForUsers {}
 
+    /** The primary's {@link Event.LogicalSlotsSeen}, for the host to write down. */
+    record NoteLogicalSlots(String list) implements ForUsers {}
+
     /** The answer to {@link Event.RoomIsShort}: the slot is dropped, whoever reads from it, and its WAL removed. */
     record GiveUpSlot(long lookId, String slot) implements ForUsers {}
 

@@ -87,6 +87,9 @@ public sealed interface Event {
     /** How many logical slots with {@code failover = true} the server has; on a standby, persistent copies. */
     record FailoverSlotsSeen(int count) implements Event {}
 
+    /** The logical slots of a primary: the host's list, and for people the names of those that are copied, or not. */
+    record LogicalSlotsSeen(String list, String copied, String uncopied) implements Event {}
+
     /** The setting {@code pg_replica.zone}; empty until this is told. */
     record ZoneConfigured(String zone) implements Event {}
 

@@ -61,6 +61,9 @@ public sealed interface PeerMessage {
      */
     record SlotsOfOthers(List<Slot> slots) implements PeerMessage {}
 
+    /** The primary's {@link Event.LogicalSlotsSeen}. */
+    record LogicalSlots(String list) implements PeerMessage {}
+
     /** The leader prepares a handover that waits for the receiver's replay. Repeated for as long as it does. */
     record CatchUp() implements PeerMessage {}
 

@@ -107,9 +107,9 @@ public final class Checks {
             SwitchoverTarget.failoverSlotsAtStake(turn, node).ifPresent(lacks::add);
         return row("failover slots", Integer.toString(turn.server.failoverSlots()), Texts.list(lacks),
                 lacks.isEmpty() ? ""
-                        : "A slot is lost if a node that lacks it becomes primary. Set sync_replication_slots (before "
-                                + "17: pg_failover_slots) and hot_standby_feedback on all nodes, and let the slot's "
-                                + "reader receive a change.");
+                        : "A slot is left behind if a node that lacks it becomes primary. Let the readers of "
+                                + turn.slots.logical().copied()
+                                + " receive a change. If that does not help, see that node's log.");
     }
 
     private static List<String> collations(Turn turn) {

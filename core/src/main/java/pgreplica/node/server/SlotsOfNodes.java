@@ -40,12 +40,14 @@ public final class SlotsOfNodes {
             names.add(Names.slot(node));
         }
         if (!due && turn.slots.phase() == turn.observed.phase() && turn.slots.names().equals(names)) return;
-        turn.slots = new KeptSlots(turn.observed.phase(), List.copyOf(names), turn.now, turn.slots.lacks());
+        turn.slots = new KeptSlots(turn.observed.phase(), List.copyOf(names), turn.now, turn.slots.lacks(),
+                turn.slots.logical());
         turn.act(new Action.EnsureSlots(List.copyOf(slots), majority));
     }
 
     /** They are asked for again when a fact changes. */
     static void failed(Turn turn) {
-        turn.slots = new KeptSlots(Observation.Phase.DOWN, List.of(), turn.slots.atMillis(), turn.slots.lacks());
+        turn.slots = new KeptSlots(Observation.Phase.DOWN, List.of(), turn.slots.atMillis(), turn.slots.lacks(),
+                turn.slots.logical());
     }
 }

@@ -8,6 +8,7 @@ import pgreplica.base.NodeId;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.facts.Primary;
 import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.Slot;
 import pgreplica.node.state.NodeState.KeptSlots;
@@ -15,7 +16,7 @@ import pgreplica.node.state.Turn;
 
 /**
  * Physical slots on the primary that do not belong to nodes, but to a backup tool or a standby outside of the cluster.
- * Every standby keeps a copy of each, so that they survive a failover.
+ * Every standby keeps a copy of each, so that they survive a failover. Of logical slots it learns only the names.
  */
 public final class SlotsOfOthers {
     private SlotsOfOthers() {}
@@ -26,10 +27,12 @@ public final class SlotsOfOthers {
         if (slots.isEmpty()) keep(turn, List.of());
         // The host here notes them, too, so that it knows which slots are copies when it becomes a standby.
         turn.act(new Action.CopySlots(slots));
+        tellStandbys(turn, new PeerMessage.SlotsOfOthers(slots));
+    }
+
+    private static void tellStandbys(Turn turn, PeerMessage message) {
         for (var peer : turn.peers.entrySet()) {
-            if (peer.getValue().connected() && !peer.getValue().isWitness()) {
-                turn.send(peer.getKey(), new PeerMessage.SlotsOfOthers(slots));
-            }
+            if (peer.getValue().connected() && !peer.getValue().isWitness()) turn.send(peer.getKey(), message);
         }
     }
 
@@ -43,6 +46,17 @@ public final class SlotsOfOthers {
         if (!replays || !turn.gate.upstream().equals(Optional.of(from))) return;
         turn.act(new Action.CopySlots(slots));
         if (!slots.isEmpty()) turn.send(from, new PeerMessage.SlotsOfOthers(withoutWalHere(turn, slots)));
+    }
+
+    /** Every standby learns the primary's logical slots, so that as the next primary it knows which ones it lacks. */
+    public static void tellLogical(Turn turn, Event.LogicalSlotsSeen seen) {
+        turn.slots = new KeptSlots(turn.slots.phase(), turn.slots.names(), turn.slots.atMillis(), turn.slots.lacks(),
+                seen);
+        tellStandbys(turn, new PeerMessage.LogicalSlots(seen.list()));
+    }
+
+    public static void heardLogical(Turn turn, NodeId from, String list) {
+        if (turn.gate.upstream().equals(Optional.of(from))) turn.act(new Action.NoteLogicalSlots(list));
     }
 
     /** A clone begins at a recent checkpoint, so it lacks the WAL that a delayed standby has still to receive. */
@@ -64,6 +78,7 @@ public final class SlotsOfOthers {
     }
 
     private static void keep(Turn turn, List<KeptSlots.Lack> lacks) {
-        turn.slots = new KeptSlots(turn.slots.phase(), turn.slots.names(), turn.slots.atMillis(), lacks);
+        turn.slots = new KeptSlots(turn.slots.phase(), turn.slots.names(), turn.slots.atMillis(), lacks,
+                turn.slots.logical());
     }
 }

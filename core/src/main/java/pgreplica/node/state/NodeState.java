@@ -15,6 +15,7 @@ import pgreplica.instance.InstanceRecord;
 import pgreplica.instance.Observation;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.OtherCluster;
+import pgreplica.node.message.Event.LogicalSlotsSeen;
 import pgreplica.node.message.PeerMessage.Directive;
 import pgreplica.node.message.Settings;
 import pgreplica.raft.RaftState;
@@ -60,9 +61,15 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
         public static final SyncAsked NONE = new SyncAsked(SyncUse.UNKNOWN, 0, false, Action.Vouch.NONE);
     }
 
-    /** The slots for other nodes that the host was last asked for, and what the server was then. */
-    public record KeptSlots(Observation.Phase phase, List<String> names, long atMillis, List<Lack> lacks) {
-        public static final KeptSlots NONE = new KeptSlots(Observation.Phase.DOWN, List.of(), 0, List.of());
+    /**
+     * The slots for other nodes that the host was last asked for, and what the server was then.
+     *
+     * @param logical the host's last list of the logical slots of the primary here
+     */
+    public record KeptSlots(Observation.Phase phase, List<String> names, long atMillis, List<Lack> lacks,
+            LogicalSlotsSeen logical) {
+        public static final KeptSlots NONE = new KeptSlots(Observation.Phase.DOWN, List.of(), 0, List.of(),
+                new LogicalSlotsSeen("", "", ""));
 
         /** A standby has said that its WAL begins after the position of this physical slot of the primary here. */
         public record Lack(NodeId node, String slot) {}

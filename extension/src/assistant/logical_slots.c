@@ -1,0 +1,198 @@
+/*
+ * assistant/logical_slots.c
+ *		Logical slots that a change of the primary leaves behind (decision 0054).
+ *
+ * A reader that finds no slot may make a new one, and miss rows without an error.  So each node writes down the
+ * primary's list of logical slots.  A new primary gives each name that it has no usable slot for to a physical slot.
+ */
+#include "postgres.h"
+#include "base/compat.h"
+
+#include "access/xlog.h"
+#include "access/xlogrecovery.h"
+
+#include "assistant/assistant.h"
+#include "assistant/logical_slots.h"
+#include "base/files.h"
+#include "base/guard.h"
+#include "base/text.h"
+#include "fence/opening.h"
+#include "state/facts.h"
+#include "state/published_tables.h"
+#include "state/state_directory.h"
+
+/* Begins the list that a primary writes down for itself. */
+#define OWN "own "
+#define LIST_PATH pgr_sprintf("%s/" PGR_STORE_LOGICAL_SLOTS, pgr_state_dir)
+#define HEARD (&pgr_published[PGR_PUBLISHED_SLOTS])
+#define AWAIT_FENCE_MS 50
+
+static char *known = NULL;
+
+bool
+pgr_is_failover_slot(const ReplicationSlot *slot)
+{
+	return SlotIsLogical(slot) &&
+		   (PGR_SINCE_17(slot->data.failover ||) GetConfigOption(PGR_SLOT_EXTENSION_SETTING, true, false) != NULL);
+}
+
+PgrSlotFate
+pgr_slot_fate(const ReplicationSlot *slot)
+{
+	char digit[2];
+
+	if (!slot->in_use || slot->data.persistency != RS_PERSISTENT ||
+		sscanf(NameStr(slot->data.name), "pg_%*[0-9]_sync_%*[0-9]_%1[0-9]", digit) == 1)
+		return PGR_SLOT_ANY;
+	if (SlotIsPhysical(slot))
+		return slot->data.two_phase ? PGR_SLOT_LEFT_BEHIND : PGR_SLOT_ANY;
+	return PgrSlotIsLost(slot) ? PGR_SLOT_INVALID : pgr_is_failover_slot(slot) ? PGR_SLOT_COPIED : PGR_SLOT_UNCOPIED;
+}
+
+/* Without locks, for the voting loop: a slot that changes meanwhile is listed right the next time. */
+char *
+pgr_logical_slots_here(PgrSlotFate fate)
+{
+	StringInfoData list;
+
+	initStringInfo(&list);
+	for (int i = 0; i < max_replication_slots; i++)
+	{
+		const ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+		PgrSlotFate its = pgr_slot_fate(slot);
+
+		if (its != PGR_SLOT_ANY && fate == PGR_SLOT_ANY)
+			appendStringInfo(&list, "%c%s ", its, NameStr(slot->data.name));
+		else if (its != PGR_SLOT_ANY && its == fate)
+			appendStringInfo(&list, "%s%s", list.len > 0 ? ", " : "", NameStr(slot->data.name));
+	}
+	return list.data;
+}
+
+bool
+pgr_logical_slots_has_copied(const char *name, bool unheard)
+{
+	char entry[NAMEDATALEN + 2];
+	int length = snprintf(entry, sizeof(entry), name[0] != '\0' ? "%c%s " : "%c%s", PGR_SLOT_COPIED, name);
+
+	return pg_atomic_read_u64(&HEARD->at_ms) == 0 ? unheard : memmem(HEARD->data, HEARD->length, entry, length) != NULL;
+}
+
+static void
+remember(const char *list)
+{
+	static bool written = true;
+
+	if (written && strcmp(list, known) == 0)
+		return;
+	free(known);
+	known = strdup(list);
+	written = pgr_file_write(LIST_PATH, list, strlen(list));
+	if (!written)
+		ereport(LOG, (errcode_for_file_access(), errmsg("pg_replica could not write \"%s\": %m", LIST_PATH)));
+}
+
+/*
+ * On a former primary these slots would keep WAL for nobody, and stand in the way of copies.  Rows of the catalogs that
+ * they need may be gone.  The slot sync worker drops its own.
+ */
+static void
+drop_former_slots(const char *list)
+{
+	char detail[PGR_TASK_DETAIL_SIZE];
+	ReplicationSlot slot;
+
+	for (int i = 0; pgr_slot_next(&i, &slot);)
+	{
+		const char *name = NameStr(slot.data.name);
+		PgrSlotFate fate = pgr_slot_fate(&slot);
+
+		if (fate == PGR_SLOT_ANY || PgrSlotIsSynced(&slot) ||
+			(fate == PGR_SLOT_COPIED && strstr(list, pgr_sprintf("%c%s ", fate, name)) != NULL))
+			continue;
+		if (pgr_slot_give_up(name, detail, sizeof(detail)))
+			ereport(LOG, (errmsg("pg_replica dropped replication slot \"%s\": it was left behind here", name)));
+		else
+			ereport(LOG, (errmsg("pg_replica could not drop a slot that was left behind here: %s", detail)));
+	}
+}
+
+/* No other physical slot has two_phase, and another site sees that in pg_replication_slots. */
+static void
+take_name(void *name)
+{
+	PgrCreatePhysicalSlot(name);
+	MyReplicationSlot->data.two_phase = true;
+	ReplicationSlotMarkDirty();
+	ReplicationSlotSave();
+	ReplicationSlotRelease();
+}
+
+/* A slot that is neither this primary's own nor a copy was made on the standby, and begins after rows that are due. */
+static bool
+keep_name_taken(char *entry, bool own)
+{
+	char *name = entry + 1;
+	ReplicationSlot *slot = SearchNamedReplicationSlot(name, true);
+	char detail[PGR_TASK_DETAIL_SIZE];
+	bool taken;
+
+	if (slot != NULL &&
+		(own || SlotIsPhysical(slot) || (entry[0] == PGR_SLOT_COPIED && pgr_slot_fate(slot) == PGR_SLOT_COPIED)))
+		return true;
+	taken = (slot == NULL || pgr_slot_give_up(name, detail, sizeof(detail))) &&
+			pgr_guarded(take_name, name, detail, sizeof(detail));
+	if (MyReplicationSlot != NULL)
+		ReplicationSlotRelease();
+	ereport(WARNING, (errmsg("logical slot \"%s\" was left behind by a change of the primary", name),
+					  taken ? errhint("Its reader fails until you repair that: see pg_replica.check().")
+							: errdetail("All logical readers wait, because its name could not be kept: %s.", detail)));
+	return taken;
+}
+
+void
+pgr_logical_slots_tend(void)
+{
+	bool standby = RecoveryInProgress();
+	bool taken = true;
+	char *list, *rest;
+
+	/* Before recovery begins, the slots on disk are not read yet. */
+	if (standby && XLogRecPtrIsInvalid(GetXLogReplayRecPtr(NULL)))
+		return;
+	if (known == NULL && (known = pgr_file_read(LIST_PATH, PGR_PUBLISHED_SIZE, NULL)) == NULL)
+		known = strdup("");
+	if (!*pgr_slots_are_settled && pg_atomic_read_u64(&HEARD->at_ms) != 0)
+	{
+		list = pgr_facts_published(PGR_PUBLISHED_SLOTS);
+		if (strstr(known, OWN) == known)
+			drop_former_slots(list);
+		remember(list);
+		pfree(list);
+	}
+	if (standby)
+		return;
+	if (!*pgr_slots_are_settled)
+	{
+		bool own = strstr(known, OWN) == known;
+
+		/* A slot takes several syncs, and the failover may still need the assistant. */
+		if (known[0] != '\0' && !pgr_fence_is_open())
+		{
+			pgr_assistant_turn_within(AWAIT_FENCE_MS);
+			return;
+		}
+		rest = list = pstrdup(known + (own ? strlen(OWN) : 0));
+		for (char *entry = strsep(&rest, " "); rest != NULL; entry = strsep(&rest, " "))
+			taken = keep_name_taken(entry, own) && taken;
+		pfree(list);
+		if (!taken)
+			return;
+	}
+	list = pgr_logical_slots_here(PGR_SLOT_ANY);
+	rest = psprintf("%s%s", list[0] != '\0' ? OWN : "", list);
+	remember(rest);
+	pfree(rest);
+	pfree(list);
+	*pgr_slots_are_settled = true;
+}
