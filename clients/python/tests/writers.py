@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import copy
+import importlib
 import logging
 import os
 import sys
@@ -150,6 +151,8 @@ connections.close_all()
 if os.fork() == 0:
     start(repeat, request, "django_forked")
 else:
+    # An installed library has an entry point that does this.
+    importlib.import_module("pg_replica.sqlalchemy")
     pool, engine = printed("psycopg 3", 1, "pool", URL), printed("SQLAlchemy", 0, "engine", URL)
     steps = [[psycopg], [psycopg2], [login], [listen], [load], [with_sqlalchemy, engine], [request, "django_pool"]]
     for step in steps + [[psycopg_pool, pool]] * FULL:
