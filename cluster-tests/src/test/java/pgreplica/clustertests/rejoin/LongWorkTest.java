@@ -53,7 +53,7 @@ class LongWorkTest {
                 SlowWork.letCloneGoOn(source);
             }
             SlowWork.startHeldClone(cloning, source);
-            assertThat(cloning.processesTitled("--no-sync --max-rate=921600"))
+            assertThat(cloning.processesTitled("--no-sync --label=pg_replica clone --max-rate=921600"))
                     .as("programs that are not silent while they sync, and leave others some of the network")
                     .isNotEmpty();
             SlowWork.awaitBytesOfClone(other, cloning, source);
