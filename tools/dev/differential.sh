@@ -13,18 +13,18 @@ differential() {
     for argument in "$@"; do
         case $argument in
             server | suites | pg_ctl | promotion | commands | tools | pgbackrest | debian | extensions | slots | \
-                standbys | failover | shutdown | reload | cassert)
+                standbys | failover | shutdown | reload | disk | cassert)
                 parts+=("$argument")
                 ;;
             --pg | --pg=* | [1-9]*) ;;
             *) die "differential does not know \"$argument\". It takes: [--pg VERSIONS]" \
                 "[server|suites|pg_ctl|promotion|commands|tools|pgbackrest|debian|extensions|slots|" \
-                "standbys|failover|shutdown|reload|cassert...]" ;;
+                "standbys|failover|shutdown|reload|disk|cassert...]" ;;
         esac
     done
     [ ${#parts[@]} != 0 ] ||
         parts=(server pg_ctl promotion shutdown reload standbys failover commands tools pgbackrest debian extensions
-            slots suites)
+            slots disk suites)
     versions=$(versions_in "$@")
     for version in ${versions:-$OWN}; do
         for part in "${parts[@]}"; do
@@ -45,7 +45,8 @@ differential_part() {
         reload) test=DifferentialReload ;;
         standbys) test=DifferentialStandbys ;;
         failover) test=DifferentialFailover ;;
-        commands) test=DifferentialCommands ;;
+        commands) test=DifferentialCommands#commandsAreTreatedAsThePageSays ;;
+        disk) test=DifferentialCommands#aFailingArchiveIsTreatedAsThePageSays ;;
         slots)
             test=DifferentialSlots
             [ "$1" -ge 17 ] || return 0

@@ -38,7 +38,7 @@ stages_of_release() {
     NICE=0 beside "image compose ${COMPOSE_STORIES[*]}" "image kubernetes ${KUBERNETES_STORIES[*]}"
     stage cluster-tests --pg 16 --essential --layout=three $cheap
     stages_in_turn "differential "{server,pg_ctl,promotion,shutdown,reload,standbys,failover}
-    stages_in_turn "differential "{commands,tools,pgbackrest,debian,extensions}
+    stages_in_turn "differential "{commands,disk,tools,pgbackrest,debian,extensions}
     stage differential --pg 17 slots
     stage major-upgrade 15 17 refusals asked whole removals undone rhel
     stage rpm

@@ -18,8 +18,8 @@ import java.util.stream.Stream;
  */
 record ListedDifferences(List<Line> lines) {
     static final List<String> PARTS = List.of("server", "suites", "pg_ctl", "promotion", "shutdown", "reload",
-            "standbys", "failover",
-            "tools", "pgbackrest", "debian", "extensions", "slots", "commands", "quorum");
+            "standbys", "failover", "disk",
+            "tools", "pgbackrest", "debian", "extensions", "slots", "commands", "quorum", "confirmed");
 
     private static final Pattern LINE = Pattern.compile("(\\w+)(?: (\\d+)-(\\d*))?(\\??): (.+)");
     private static final Pattern CHOICE = Pattern.compile("\\{([^{}]*)}");
