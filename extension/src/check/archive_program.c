@@ -12,11 +12,14 @@
 #include "assistant/archive_frontier.h"
 #include "check/subjects.h"
 
-#define PLAIN_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_+-./"
+#define PLAIN_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_+-./["
+#define WRAPPERS " env envdir exec nice timeout sh bash if then " /* the next word is run, or envdir's next but one */
+
+#define is_among(words, word) (strstr(words, psprintf(" %s ", word)) != NULL)
 
 /*
- * The first word of a command in the list that the shell does not find, or NULL.  Nothing of the list is run, so the
- * search ends where it would have to be: at quotes and expansions, and at what changes the path or the directory.
+ * A program in the list of commands that the shell does not find, or NULL.  Nothing of the list is run, so the search
+ * ends where it would have to be: at quotes and expansions, a wrapper's options, and a change of path or directory.
  */
 static char *
 missing_program(char *list)
@@ -28,18 +31,29 @@ missing_program(char *list)
 		end[1] = '\0';
 	for (char *command = strsep(&list, ";&|\n"); command != NULL; command = strsep(&list, ";&|\n"))
 	{
-		char *word = command + strspn(command, " \t!");
-		int status;
+		const char *before = "";
 
-		word[strcspn(word, " \t")] = '\0';
-		if (word[0] == '\0')
-			continue;
-		if (word[strspn(word, PLAIN_LETTERS)] != '\0' || strstr(" . source export cd case ", psprintf(" %s ", word)))
-			break;
-		fflush(NULL);
-		status = system(psprintf(strchr(word, '/') ? "test -x %s" : "command -v -- %s >/dev/null", word));
-		if (status > 0 && WIFEXITED(status))
-			return word;
+		for (char *word = strsep(&command, " \t"); word != NULL; word = strsep(&command, " \t"))
+		{
+			const char *test = strchr(word, '/') != NULL ? "test -x" : "command -v --";
+			int status;
+
+			if (word[strspn(word, "!")] == '\0' ||
+				(strchr(word, '=') != NULL && strncmp(word, "PATH=", strlen("PATH=")) != 0) ||
+				(strcmp(before, "timeout") == 0 && isdigit((unsigned char) word[0])))
+				continue;
+			if (word[0] == '-' || word[strspn(word, PLAIN_LETTERS)] != '\0' ||
+				is_among(" . source export cd case ", word))
+				return NULL;
+			fflush(NULL);
+			status = system(psprintf("%s %s >/dev/null", is_among(" sh bash ", before) ? "test -e" : test, word));
+			if (status > 0 && WIFEXITED(status))
+				return word;
+			word = last_dir_separator(word) != NULL ? last_dir_separator(word) + 1 : word;
+			if (!is_among(WRAPPERS, word) && strcmp(before, "envdir") != 0)
+				break;
+			before = word;
+		}
 	}
 	return NULL;
 }
