@@ -24,6 +24,7 @@
 #include "base/clock.h"
 #include "base/files.h"
 #include "base/text.h"
+#include "remote/other_cluster.h"
 #include "restart/restart.h"
 #include "state/wake.h"
 #include "wal/archive_status.h"
@@ -31,6 +32,9 @@
 #include "wal/wal_reader.h"
 
 #define LOOK_EVERY_MS 1000
+#define BUSY_LOOK_EVERY_MS 100 /* after a crash, a file that was archived since the last look seems partial */
+#define BUSY_FOR_MS 20000	   /* after the frontier has moved */
+#define LONG_BACKLOG 1000	   /* so many segments make a look too costly for that */
 #define RETRY_MS 5000
 #define RETRY_IN_SILENCE_MS 60000 /* the archive has taken nothing since the last failure */
 
@@ -186,6 +190,7 @@ relieve_archiver(TimeLineID timeline, const char *refused)
 static void
 tend_as_primary(void)
 {
+	static int64 busy_until_ms = 0;
 	TimeLineID timeline;
 	XLogSegNo end = GetFlushRecPtr(&timeline) / wal_segment_size; /* earlier segments have their status by now */
 	XLogSegNo inherited, ready;
@@ -201,6 +206,9 @@ tend_as_primary(void)
 			frontier = pgr_slot_own_segment();
 		if (frontier != 0 && backup_from != 0)
 			inherit(backup_from);
+		/* It was of release 1.8.0, or without archive_mode.  Only a shutdown that archives closes a segment. */
+		if (word == PGR_NO_FRONTIER && backup_from != 0 && !begins_with_shutdown(timeline_of(backup_from), backup_from))
+			note_gap("the former primary has not told how far it had archived");
 		/* The placeholders of numbers that were left out.  The archive may have a real history by such a number. */
 		for (int i = 0; i < PGR_PLACEHOLDERS_MAX && pgr_archive_status_lacks_number(false, name); i++)
 			inherit_file(name);
@@ -216,8 +224,11 @@ tend_as_primary(void)
 	word = frontier * wal_segment_size + DISTANCE_UNIT * Min(frontier - Min(vouched_from, frontier), MOST_DISTANCE) +
 		   (pass.doubts || pgr_file_exists(PGR_GAP_FILE) ? GAP_BIT : 0) + (is_stuck ? OUTAGE_BIT : 0);
 	if (XLogArchiveMode == ARCHIVE_MODE_ON && pg_atomic_exchange_u64(&pgr_assistant->frontier_to_tell, word) != word)
+	{
 		pgr_worker_wake();
-	pgr_assistant_turn_within(LOOK_EVERY_MS);
+		busy_until_ms = end - frontier < LONG_BACKLOG ? pgr_now_ms() + BUSY_FOR_MS : 0;
+	}
+	pgr_assistant_turn_within(pgr_now_ms() < busy_until_ms ? BUSY_LOOK_EVERY_MS : LOOK_EVERY_MS);
 }
 
 static void
@@ -251,8 +262,8 @@ tend_as_standby(XLogSegNo replayed)
 	is_told = frontier != 0;
 	vouched_from = frontier - Min(word / DISTANCE_UNIT & MOST_DISTANCE, frontier);
 	pgr_slot_keep_own(Min(frontier == 0 || (ready != 0 && ready < frontier) ? ready : frontier, replayed));
-	/* The file is for the time when this server is the primary. */
-	if ((word & GAP_BIT) != 0 || (is_told && pgr_slot_own_segment() > frontier))
+	/* The file is for the time when this server is the primary.  Another site tells no frontier. */
+	if ((word & GAP_BIT) != 0 || pgr_other_is_followed() || (is_told && pgr_slot_own_segment() > frontier))
 		note_gap("");
 	else if (is_told && pgr_file_exists(PGR_GAP_FILE))
 		(void) unlink(PGR_GAP_FILE);
@@ -277,9 +288,9 @@ pgr_frontier_give_up(void)
 {
 	char name[MAXFNAMELEN];
 
+	note_gap("WAL was given up before it was archived");
 	if (!RecoveryInProgress())
 	{
-		note_gap("WAL was given up before it was archived");
 		vouched_from = backup_from = GetFlushRecPtr(NULL) / wal_segment_size;
 		forget_inherited_files();
 	}

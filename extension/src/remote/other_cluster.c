@@ -136,8 +136,8 @@ pgr_other_follow(bool follows)
 	SpinLockRelease(&shared->mutex);
 }
 
-static bool
-is_followed(void)
+bool
+pgr_other_is_followed(void)
 {
 	bool follows;
 
@@ -399,7 +399,8 @@ look(PgrQuery *query, PgrOtherCluster *seen)
 	patience_ends_ms = pgr_now_ms() + CONNECT_WITHIN_MS;
 	if (logs_in)
 		pgr_table_cluster_id(seen->standbys.own_cluster, sizeof(seen->standbys.own_cluster));
-	if (logs_in && !pgr_other_connect_to_primary(query, is_followed(), shared->has_own_primary, &seen->standbys))
+	if (logs_in &&
+		!pgr_other_connect_to_primary(query, pgr_other_is_followed(), shared->has_own_primary, &seen->standbys))
 	{
 		seen->silent = query->outcome == PGR_OUTCOME_NO_ANSWER;
 		return false;
@@ -409,9 +410,9 @@ look(PgrQuery *query, PgrOtherCluster *seen)
 	/* A primary that has just accepted the login runs, even if it is too slow to answer. */
 	seen->may_have_primary = logs_in;
 	patience_ends_ms = pgr_now_ms() + ANSWER_WITHIN_MS;
-	if ((is_followed() && !ensure_slot(query)) || !pgr_query_ask(query, facts_sql, take_facts, seen))
+	if ((pgr_other_is_followed() && !ensure_slot(query)) || !pgr_query_ask(query, facts_sql, take_facts, seen))
 		return false;
-	if (is_followed() && !pgr_witness && !pgr_query_ask(query, slots_sql, take_slots, NULL))
+	if (pgr_other_is_followed() && !pgr_witness && !pgr_query_ask(query, slots_sql, take_slots, NULL))
 		return seen->reached = false;
 	if (here.timeline == 0 || here.system_identifier != seen->system_identifier)
 		seen->checkpointed = false;
@@ -446,9 +447,9 @@ pause_after(const PgrOtherCluster *seen)
 	int64 begun = pgr_now_ms();
 
 	while (how_often_named() == looks_at && pg_atomic_read_u64(&shared->asked) == this_look &&
-		   pgr_now_ms() - begun < (is_followed()   ? LOOK_EVERY_MS
-								   : seen->reached ? LOOK_AGAIN_MS
-												   : LOOK_RARELY_MS))
+		   pgr_now_ms() - begun < (pgr_other_is_followed() ? LOOK_EVERY_MS
+								   : seen->reached		   ? LOOK_AGAIN_MS
+														   : LOOK_RARELY_MS))
 		pg_usleep(STEP_MS * 1000L);
 }
 

@@ -84,6 +84,7 @@ extern void pgr_other_note_own_primary(bool exists);
 
 /* Whether this server follows it, and so needs a slot there. */
 extern void pgr_other_follow(bool follows);
+extern bool pgr_other_is_followed(void);
 
 /* For the assistant: a process that asks again and again, until another cluster is named. */
 extern void pgr_other_loop(void) pg_attribute_noreturn();

@@ -14,16 +14,21 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 import pgreplica.clustertests.differential.DifferentialTools;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
+import pgreplica.clustertests.upgrade.EncryptFirstTest;
+import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
+import pgreplica.harness.run.ServerCopy;
 
 /**
  * The last backup and the archive restore every commit of a new primary without the former one, or check() asks for a
@@ -207,20 +212,80 @@ class ArchiveGapTest {
         try (var cluster = withArchive(2)) {
             var standby = cluster.others(cluster.awaitPrimary()).getFirst();
             var ran = archive(cluster).resolve("ran");
-            var reported = Map.of("no-such-program %p", true, "touch " + ran + " && /no/such/program %p", true,
-                    "gzip -c %p | no-such-program 'a b'", true, "touch " + ran + " && cp %p x 2>&1", false,
-                    "echo 'a; no-such-program'", false, "PATH=/opt/bin no-such-program", false,
-                    ". /etc/profile; no-such-program", false, "if true; then cp %p x; fi", false, "/opt/$X/y", false);
-            for (var command : reported.entrySet()) {
-                standby.sql("alter system set archive_command = $c$" + command.getKey() + "$c$");
-                standby.sql("select pg_reload_conf()");
-                Await.condition("the command is in force", LIMIT,
-                        () -> standby.sql("show archive_command").single().equals(command.getKey()), standby::describe);
-                assertThat(problems(standby).contains("archive program")).as(command.getKey())
-                        .isEqualTo(command.getValue());
-            }
+            var script = Files.writeString(archive(cluster).resolve("script"), "touch " + ran);
+            for (var command : List.of("no-such-program %p", "touch " + ran + " && /no/such/program %p",
+                    "gzip -c %p | no-such-program 'a b'", "[ ! -e x ] && PROFILE=a no-such-program %p",
+                    "/usr/bin/env A=b nice timeout 1m no-such-program %p", "bash /no/such/script %p"))
+                assertThat(problemsWith(standby, command)).as(command).contains("archive program");
+            for (var command : List.of("touch " + ran + " && cp %p x 2>&1", "echo 'a; no-such-program'",
+                    "PATH=/opt/bin no-such-program", ". /etc/profile; no-such-program", "if true; then cp %p x; fi",
+                    "/opt/$X/y", "sh " + script + " argument", "timeout -s KILL 60 cp %p x", "A='b c' cp %p x",
+                    "env PATH=/opt/bin no-such-program", "sh -c 'cp %p x'", "A=b!c cp %p x"))
+                assertThat(problemsWith(standby, command)).as(command).doesNotContain("archive program");
             assertThat(ran).doesNotExist();
         }
+    }
+
+    @Test
+    @Guards(P4)
+    void aPrimaryWithoutArchiveModeLeavesAGap() throws IOException {
+        try (var cluster = withArchive(2)) {
+            var first = cluster.awaitPrimary();
+            var other = cluster.others(first).getFirst();
+            other.reconfigure(Map.of("archive_mode", "off"));
+            other.restart();
+            cluster.awaitWhole();
+            Checks.switchOver(first, other);
+            cluster.awaitPrimaryOtherThan(first);
+            cluster.awaitWhole();
+            commitSegments(cluster, other);
+            Checks.switchOver(other, first);
+            awaitGap(cluster.awaitPrimaryOtherThan(other));
+        }
+    }
+
+    /** That release does not tell how far it has archived. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    @Guards({P4, P11})
+    @Tag("long")
+    void aPrimaryOf180LeavesAGapOnlyIfItCrashes(boolean crashes) throws IOException {
+        var release = FormerReleaseTest.buildNamedBy("PGREPLICA_1_8_0");
+        try (var cluster = Cluster.of(3).configInside().syncMode("quorum").untraced().set("archive_mode", "on")
+                .set("archive_command", "true").create()) {
+            cluster.install(release);
+            cluster.startAll();
+            cluster.awaitWhole().prepareLedger();
+            var former = cluster.awaitPrimary();
+            EncryptFirstTest.encrypt(cluster);
+            cluster.install(ServerCopy.builtFor(former.version()).orElseThrow());
+            for (var standby : cluster.others(former)) {
+                standby.restart();
+                cluster.awaitWhole();
+            }
+            commitSegments(cluster, former);
+            if (crashes) former.kill();
+            else Checks.switchOver(former, cluster.others(former).getFirst());
+            var next = cluster.awaitPrimaryOtherThan(former);
+            if (crashes) {
+                awaitGap(next);
+            } else {
+                var standby = cluster.others(former).getLast();
+                Await.condition("the new primary has told how far the archive is", LIMIT,
+                        () -> !standby.sql("select 1 from pg_replication_slots where slot_name = 'pg_replica_" + standby
+                                + "'").values().isEmpty(),
+                        standby::describe);
+                assertThat(problems(next)).isEmpty();
+            }
+        }
+    }
+
+    private static List<String> problemsWith(Node node, String command) {
+        node.sql("alter system set archive_command = $c$" + command + "$c$");
+        node.sql("select pg_reload_conf()");
+        Await.condition("the command is in force", LIMIT,
+                () -> node.sql("show archive_command").single().equals(command), node::describe);
+        return problems(node);
     }
 
     /** As usual, the command replaces no file. */

@@ -147,7 +147,9 @@ class SecondSiteOnHostsTest extends OnMachines {
         awaitNoProblem();
     }
 
+    /** The start of archiving and a takeover each call for a base backup. */
     private void awaitNoProblem() throws IOException {
+        asPostgres(primaryOf(first), "psql -c \"SELECT pg_backup_start('new', true), pg_backup_stop(false)\"");
         var check = command("Get ready for a takeover", 0);
         for (var host : machines) {
             Await.condition("check() on " + host.name() + " finds no problem", LIMIT,

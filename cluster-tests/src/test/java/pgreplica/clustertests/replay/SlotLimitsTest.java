@@ -115,6 +115,23 @@ class SlotLimitsTest {
         }
     }
 
+    @Test
+    @Guards(P4)
+    @Tag("turn")
+    void aStandbyThatGaveUpItsOwnArchiveAsksForABackupAsThePrimary() throws IOException {
+        try (var cluster = Cluster.of(2).set("archive_mode", "always").set("archive_command", "false")
+                .set("max_wal_size", "32MB").set("min_wal_size", "32MB").create();
+                var disk = SmallDisk.atWal(cluster.nodes().getLast(), HALF)) {
+            cluster.startAll();
+            var primary = cluster.awaitWhole().awaitPrimary();
+            cluster.prepareLedger();
+            var standby = disk.node();
+            writeUntil(primary, standby, () -> standby.log().contains(GIVES_UP_ARCHIVE));
+            Checks.switchOver(primary, standby);
+            awaitGap(cluster.awaitPrimaryOtherThan(primary));
+        }
+    }
+
     private static void awaitGap(Node primary) {
         Await.condition("check() asks for a backup", LIMIT, () -> primary
                 .sql("select ok from pg_replica.check() where setting = 'archive gap'").single().equals("f"),

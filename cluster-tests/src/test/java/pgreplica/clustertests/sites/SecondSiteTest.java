@@ -315,6 +315,32 @@ class SecondSiteTest {
         }
     }
 
+    /** The second site hears nothing of how far the first one has archived, and its own archive may be another one. */
+    @Test
+    @Guards(P4)
+    @Tag("turn")
+    void aTakeoverAsksForANewBaseBackup() throws IOException {
+        Function<String, ClusterBuilder> site = command -> Cluster.of(1).set("archive_mode", "on")
+                .set("archive_command", command);
+        try (var first = site.apply("false").start(); var second = found(site.apply("true"))) {
+            var gap = "select count(*) from pg_replica.check() where setting = 'archive gap' and not ok";
+            name(second, "host=a1,a2,a3", first);
+            follow("Start the standby cluster", 0, second);
+            awaitFollowing(second, first);
+            insert(first, 1);
+            first.awaitPrimary().sql("select pg_switch_wal()");
+            insert(first, 2);
+            awaitRows(second, 2);
+            assertThat(count(second.nodes(), gap)).isZero();
+            first.awaitPrimary().kill();
+            second.nodes().getFirst().sql("postgres", "select pg_replica.promote_cluster(allow_loss => true)", LIMIT);
+            var next = second.awaitPrimary();
+            Await.condition("check() asks for a backup", LIMIT, () -> count(second.nodes(), gap) == 1, next::describe);
+            next.sql("postgres", "select pg_backup_start('new', true); select pg_backup_stop(false)", LIMIT);
+            Await.condition("the backup is seen", LIMIT, () -> count(second.nodes(), gap) == 0, next::describe);
+        }
+    }
+
     private static void awaitRefusal(Cluster cluster) {
         Await.condition("members() says why it does not follow", LIMIT, () -> count(cluster.nodes(),
                 "select count(*) from pg_replica.members() where reason like '%has another timeline%'") == 1,
