@@ -346,14 +346,17 @@ pgr_install_refuse_unprotected(const PgrInstallation *it)
 {
 	const char *certificate = next_value("ssl_cert_file");
 	const char *why;
+	bool is_chosen = pgr_options_choose_encryption(it->conninfo_options);
 
-	if (it->witness || pgr_options_choose_encryption(it->conninfo_options))
+	if (it->witness ||
+		(is_chosen && pgr_session_value("SELECT 'yes' WHERE $1 ~ $$\\msslmode\\s*=\\s*'?(require|verify)$$",
+										it->conninfo_options) == NULL))
 		return;
 	if (!PGR_SERVER_HAS_TLS)
 		refuse_unprotected("it was built without OpenSSL", "Install a PostgreSQL that has it.");
 	if (!pgr_install_has_ssl())
 		refuse_unprotected("ssl is set to off", "Remove that setting: a node makes its own certificate.");
-	if (pgr_options_have(it->conninfo_options, "channel_binding", NULL))
+	if (is_chosen || pgr_options_have(it->conninfo_options, "channel_binding", NULL))
 		return;
 	if (pgr_certificate_is_operators(certificate) && pgr_certificate_cannot_bind(certificate))
 		refuse_unprotected(psprintf("\"%s\" is signed with Ed25519 or Ed448", certificate),

@@ -12,6 +12,7 @@
 #include "base/compat.h"
 
 #include "libpq/libpq.h"
+#include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "utils/memutils.h"
 
@@ -110,6 +111,18 @@ assign_key(const char *value, void *extra)
 	choose_files(named_certificate, value);
 }
 
+/* Open streams would outlive TLS, so commits would hang only after the next failover. */
+static bool
+keep_ssl_on(bool *value, void **extra, GucSource source)
+{
+	if (!*value && !was_off && !IsUnderPostmaster)
+		ereport(LOG, (errmsg("pg_replica sets ssl = 'on' (was 'off'), because the nodes demand TLS"),
+					  errhint(PGR_CLEAR_HINT)));
+	was_off = was_off || !*value;
+	*value = true;
+	return true;
+}
+
 /* Files with PostgreSQL's default names need no other line than ssl = on. */
 static void
 assign_ssl(bool value, void *extra)
@@ -154,15 +167,13 @@ pgr_certificate_use(const char *directory)
 	}
 	if (!PGR_SERVER_HAS_TLS)
 		return;
-	was_off = !EnableSSL && ssl->source > PGC_S_DEFAULT && !pgr_options_choose_encryption(pgr_conninfo_options);
 	take_setting("ssl_cert_file", &named_certificate, assign_certificate, show_certificate);
 	take_setting("ssl_key_file", &named_key, assign_key, show_key);
-	choose_files(named_certificate, named_key);
+	if (!pgr_options_choose_encryption(pgr_conninfo_options))
+		PgrSettingAs(bool, ssl)->check_hook = keep_ssl_on;
 	PgrSettingAs(bool, ssl)->assign_hook = assign_ssl;
 	/* What a reload gives to a setting that has left the file. */
 	PgrSettingAs(bool, ssl)->boot_val = true;
-	SetConfigOption("ssl", "on", PGC_POSTMASTER, was_off ? PGC_S_ARGV : PGC_S_DYNAMIC_DEFAULT);
-	if (was_off)
-		ereport(LOG, (errmsg("pg_replica sets ssl = 'on' (was 'off'), because the nodes demand TLS"),
-					  errhint(PGR_CLEAR_HINT)));
+	SetConfigOption("ssl", EnableSSL || ssl->source == PGC_S_DEFAULT ? "on" : "off", PGC_POSTMASTER,
+					Max(ssl->source, PGC_S_DYNAMIC_DEFAULT));
 }

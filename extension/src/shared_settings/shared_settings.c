@@ -33,6 +33,7 @@
 #include "utils/timestamp.h"
 
 #include "base/call_log.h"
+#include "base/libpq_options.h"
 #include "base/own_session.h"
 #include "base/refuse.h"
 #include "base/text.h"
@@ -40,6 +41,7 @@
 #include "remote/check_connections.h"
 #include "restart/trial.h"
 #include "settings/auto_conf.h"
+#include "settings/certificate.h"
 #include "settings/hba_file.h"
 #include "settings/hba_history.h"
 #include "shared_settings/effect.h"
@@ -161,8 +163,11 @@ try_and_write(Change *change, const PgrNewSetting *settings, const char *former_
 							  {PGR_SHARED_NAMES, pgr_conf_value(present, PGR_SHARED_NAMES)}};
 	char *obstacle = pgr_trial_of_files(pgr_state_dir, pgr_auto_conf_text(present, settings, hba == NULL ? 2 : 0), hba);
 	PgrQuery query;
-	bool let_in;
+	bool let_in, is_on;
 
+	if (strcmp(change->name, "ssl") == 0 && change->value != NULL && parse_bool(change->value, &is_on) && !is_on &&
+		!pgr_options_choose_encryption(pgr_conninfo_options))
+		ereport(ERROR, (errmsg("the nodes could not log in with it: they demand TLS"), errhint(PGR_CLEAR_HINT)));
 	if (obstacle != NULL && (strcmp(change->name, "ssl_cert_file") == 0 || strcmp(change->name, "ssl_key_file") == 0))
 		ereport(ERROR, (errmsg("%s; to change certificate and key together, replace both files on each node, or use "
 							   "ALTER SYSTEM for both if they are not shared, and then reload",

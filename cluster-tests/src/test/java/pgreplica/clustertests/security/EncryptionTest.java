@@ -109,6 +109,26 @@ public class EncryptionTest {
     }
 
     @Test
+    @Guards({P11, P12})
+    void commitsGoOnAfterAFailoverAlthoughAReloadTurnedSslOff() {
+        try (var cluster = Cluster.of(3).syncMode("quorum").start()) {
+            var first = cluster.awaitWhole().awaitPrimary();
+            for (var node : cluster.nodes()) {
+                long mark = node.logMark();
+                node.sql("alter system set ssl = off");
+                node.sql("select pg_reload_conf()");
+                node.awaitLog("pg_replica sets ssl = 'on'", mark, LIMIT);
+            }
+            first.kill();
+
+            var second = cluster.awaitPrimaryOtherThan(first);
+            second.sql("create table written ()");
+            assertThat(second.sql("select ssl from pg_stat_replication join pg_stat_ssl using (pid)").column(0))
+                    .containsExactly("t");
+        }
+    }
+
+    @Test
     @Guards(P12)
     void foundRefusesWhereTheDefaultCannotWork() throws IOException {
         try (var cluster = JoinTest.ordinaryServers(3)) {
@@ -128,6 +148,8 @@ public class EncryptionTest {
             Files.writeString(node.files().hba(), rules);
 
             append(node, List.of("ssl = off"));
+            assertThatThrownBy(() -> install(node, found)).hasMessageContainingAll("ssl is set to off", WAY_ON);
+            append(node, List.of("pg_replica.conninfo_options = '" + OPTIONS + "'"));
             assertThatThrownBy(() -> install(node, found)).hasMessageContainingAll("ssl is set to off", WAY_ON);
             assertThat(directoryOf(node)).doesNotExist();
 
