@@ -205,13 +205,14 @@ check_encryption(PgrProblems *problems)
 		const char *value = getenv(variables[i][0]);
 		size_t used = strlen(options);
 
-		/* A weaker sslmode demands nothing, so nothing is lost with it. */
-		if (value != NULL && (i > 0 || strcmp(value, "require") == 0 || strncmp(value, "verify-", 7) == 0))
+		/* Any other sslmode would be weaker than the nodes' default. */
+		if (value != NULL && (i > 0 || strncmp(value, "verify-", 7) == 0))
 			snprintf(options + used, sizeof(options) - used, "%s%s=%s", used > 0 ? " " : "", variables[i][1], value);
 	}
 	if (options[0] == '\0' || pgr_conninfo_options[0] != '\0')
 		return;
-	snprintf(fix, sizeof(fix), "Set it to '%s', or to 'sslmode=prefer' if that is meant for clients only, and restart.",
+	snprintf(fix, sizeof(fix),
+			 "Set it to '%s', or to 'channel_binding=require' if that is meant for clients only, and restart.",
 			 options);
 	pgr_problem_add(problems, false, "pg_replica.conninfo_options", "", fix,
 					"PGSSLMODE, PGSSLCERT and their like in the server's environment do not count between nodes");

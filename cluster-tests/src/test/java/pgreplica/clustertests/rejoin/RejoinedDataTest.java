@@ -51,7 +51,7 @@ class RejoinedDataTest {
             cluster.awaitWhole().prepareLedger();
             var former = cluster.awaitPrimary();
             assertThat(former.sql("select fix from pg_replica.check() where setting = 'pg_replica.conninfo_options'")
-                    .single()).contains("'sslmode=require sslcert=/of/clients'");
+                    .single()).contains("'sslcert=/of/clients'").doesNotContain("sslmode");
             setWhatIsMeantForOthers(former);
             cluster.others(former).forEach(standby -> Checks.awaitReceived(standby, former));
             write(former, EXTENSION + "/1", "old");
