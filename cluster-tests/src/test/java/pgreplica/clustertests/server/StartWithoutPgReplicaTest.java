@@ -81,6 +81,9 @@ class StartWithoutPgReplicaTest {
 
             primary.sql("select pg_replica.remove_node('" + standby + "')");
             awaitGuarded(standby).stop();
+            // A removed node deletes its secret.
+            Account.forServers().own(Files.copy(primary.files().secret(), standby.files().secret(),
+                    StandardCopyOption.REPLACE_EXISTING));
             writeAlone(standby);
             Account.forServers().own(Files.createFile(signalOf(standby)));
             primary.sql("select pg_replica.add_node('" + standby + "')");
