@@ -26,6 +26,7 @@ import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Habits;
 import pgreplica.clustertests.support.Recipe;
+import pgreplica.clustertests.upgrade.EncryptFirstTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Homes;
@@ -312,7 +313,11 @@ class LayoutsTest {
             single.sql("app", "create table old as select i from generate_series(1, 1000) i");
             single.stop();
 
-            cluster.nodes().forEach(node -> node.reconfigure(settings.get(node.name())));
+            for (var node : cluster.nodes()) {
+                node.reconfigure(settings.get(node.name()));
+                var hba = node.files().hba();
+                Files.writeString(hba, Files.readString(hba).replace("host replication", "hostssl replication"));
+            }
             cluster.startAll();
             cluster.awaitWhole().prepareLedger();
             for (var node : cluster.nodes()) {
@@ -327,6 +332,7 @@ class LayoutsTest {
             var recipes = Recipe.in("runbooks.md", "Return to plain streaming replication").stream()
                     .map(Recipe::withoutDebian)
                     .toList();
+            for (var node : cluster.nodes()) EncryptFirstTest.turnSslOn(cluster, node);
             for (var other : cluster.others(last)) recipes.getFirst().followOn(cluster, other);
             for (var other : cluster.others(last)) recipes.get(1).followOn(cluster, other);
             recipes.get(1).followOn(cluster, last);
@@ -334,8 +340,9 @@ class LayoutsTest {
                 recipes.get(2).with("/var/lib/postgresql/15/main.pg_replica/state", node.files().state().toString())
                         .followOn(cluster, node);
             for (var node : cluster.nodes()) {
-                node.reconfigure(Map.of("shared_preload_libraries", ""));
-                var lines = recipes.get(3).with("ANY 1 (db1, db2, db3)", "")
+                Files.writeString(node.files().config(), "shared_preload_libraries = ''\n", StandardOpenOption.APPEND);
+                // libpq would look for a certificate in the home of whoever runs the tests.
+                var lines = recipes.get(3).with("ANY 1 (db1, db2, db3)", "").with("user=", "sslcert=/none user=")
                         .with("host=db1", "host=" + last.spec().host() + " port=" + last.spec().port())
                         .with("/var/lib/postgresql/15/main.pg_replica/passfile", node.files().passfile().toString());
                 Files.write(node.files().data().resolve("postgresql.auto.conf"),
