@@ -117,12 +117,18 @@ class StartTrialTest {
             Files.delete(added);
             awaitDryRun(primary);
 
+            // Only a standby restarts: the primary's own logins would fail, too, and hide what the trial finds.
+            var standby = cluster.others(primary).getFirst();
+            standby.sql("alter system set max_files_per_process = 900");
+            standby.sql("select pg_reload_conf()");
             senders.useAllOf(primary);
-            awaitDryRun(primary);
+            var waiting = "select pg_replica.restart(dry_run => true)";
+            Await.condition("the dry run passes", LIMIT, () -> answer(primary, waiting).contains(standby + " restarts"),
+                    () -> answer(primary, waiting));
             primary.sql("alter role " + Blueprint.REPLICATION + " noreplication");
-            assertThatThrownBy(() -> primary.sql(DRY_RUN)).hasMessageContaining("lacks REPLICATION");
+            assertThatThrownBy(() -> primary.sql(waiting)).hasMessageContaining("lacks REPLICATION");
             primary.sql("alter role " + Blueprint.REPLICATION + " replication password 'another'");
-            awaitRefusal(primary, DRY_RUN, "could not stream again", "28P01");
+            awaitRefusal(primary, waiting, "could not stream again", "28P01");
         }
     }
 
