@@ -45,7 +45,7 @@ class ClusterPageTest {
 
     private static final String WITH_A_LOSS = """
             return fetch("overview").then(answer => answer.json()).then(seen => {
-                seen.history.at(-1).reason = "replaces n9, data loss: at least 3145728 bytes of the WAL of n9";
+                seen.history.at(-1).reason = "replaces n9, %s";
                 show(seen);
                 return document.querySelector("#history .lost.trouble").innerText;
             });
@@ -84,7 +84,10 @@ class ClusterPageTest {
                 assertThat(browser.run(POISONED)).isEqualTo(List.of(0L, true, 360L));
                 assertThat(browser.run("return window.bad")).isNull();
                 assertThat((String) browser.run(WITHOUT_A_WORKER)).doesNotContain("Raft leader");
-                assertThat(browser.run(WITH_A_LOSS)).isEqualTo("Its promotion lost at least 3.0 MB of WAL.");
+                assertThat(browser.run(WITH_A_LOSS.formatted("data loss: at least 3145728 bytes of the WAL of n9")))
+                        .isEqualTo("Its promotion lost at least 3.0 MB of WAL.");
+                assertThat(browser.run(WITH_A_LOSS.formatted("the data loss is not known: n9 may have had later ones")))
+                        .isEqualTo("Its promotion may have lost commits.");
                 awaitText(browser, "#headline", next + " is the primary");
 
                 former.stop();
