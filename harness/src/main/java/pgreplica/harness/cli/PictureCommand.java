@@ -16,7 +16,7 @@ import picocli.CommandLine.Parameters;
 @Command(name = "picture", mixinStandardHelpOptions = true,
         description = "Take the manual's picture of the health port's page.")
 public final class PictureCommand implements Callable<Integer> {
-    private static final Duration LIMIT = Duration.ofSeconds(30);
+    private static final Duration LIMIT = Duration.ofSeconds(90);
 
     @Parameters(paramLabel = "FILE", description = "a PNG file, which is replaced")
     private Path file;
@@ -46,7 +46,7 @@ public final class PictureCommand implements Callable<Integer> {
                         () -> browser.text("#members").split("streaming", -1).length == 3
                                 && browser.text("#members").split("zone", -1).length == 4
                                 && browser.text("#outlook").contains(" or ")
-                                && browser.text("#headline").startsWith(third.name()),
+                                && browser.text("#headline").equals(third + " is the primary"),
                         () -> browser.text("main"));
                 Files.write(file, browser.picture());
             }
