@@ -14,6 +14,7 @@
 
 #include "base/clock.h"
 #include "base/hot.h"
+#include "base/process.h"
 #include "fence/confirmed.h"
 #include "fence/sleepers.h"
 #include "state/shared_memory.h"
@@ -31,7 +32,7 @@ pgr_confirmed_init(void)
 void
 pgr_confirmed_vouch(bool for_standbys, bool for_own_wal, bool has_primary)
 {
-	if (!for_own_wal && pg_atomic_read_u32(&pgr_confirmed->for_own_wal) != 0)
+	if (!for_own_wal && !pgr_is_before_start && pg_atomic_read_u32(&pgr_confirmed->for_own_wal) != 0)
 		pgr_confirmed_raise(GetXLogReplayRecPtr(NULL));
 	pg_atomic_write_u32(&pgr_confirmed->for_standbys, for_standbys);
 	pg_atomic_write_u32(&pgr_confirmed->for_own_wal, for_own_wal);

@@ -18,6 +18,7 @@
 #include "storage/latch.h"
 
 #include "base/clock.h"
+#include "base/process.h"
 #include "fence/confirmed.h"
 #include "fence/sleepers.h"
 #include "receiver/hold.h"
@@ -45,6 +46,9 @@ pgr_hold_end(void)
 {
 	uint64 credit = pg_atomic_exchange_u64(&pgr_confirmed->credit, 0);
 
+	/* In the voter child the server has ended, and its shared memory is gone. */
+	if (pgr_is_before_start)
+		return;
 	if (credit != 0)
 	{
 		XLogRecPtr flushed = GetWalRcvFlushRecPtr(NULL, NULL);
