@@ -19,6 +19,7 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/namespace.h"
+#include "catalog/pg_class.h"
 #include "miscadmin.h"
 #include "storage/lmgr.h"
 #include "utils/lsyscache.h"
@@ -97,10 +98,11 @@ wait_for_permission(void)
 	}
 }
 
+/* A function with SECURITY DEFINER reads for its caller. */
 static void
 require(void)
 {
-	if (superuser() || wait_for_permission())
+	if (superuser_arg(GetOuterUserId()) || wait_for_permission())
 		return;
 	ereport(ERROR, (errcode(ERRCODE_CANNOT_CONNECT_NOW),
 					errmsg("cannot read here yet: the cluster has not confirmed what this node holds"),
@@ -111,6 +113,7 @@ require(void)
 					errhint("Try again, or use another node; pg_replica.status() says what this one waits for.")));
 }
 
+/* The tables behind a view are in the list, too. */
 void
 pgr_reads_require(List *relations)
 {
@@ -120,7 +123,7 @@ pgr_reads_require(List *relations)
 		return;
 	foreach (cell, relations)
 	{
-		if (lfirst_oid(cell) >= FirstNormalObjectId)
+		if (lfirst_oid(cell) >= FirstNormalObjectId && get_rel_relkind(lfirst_oid(cell)) != RELKIND_VIEW)
 		{
 			require();
 			return;

@@ -134,6 +134,20 @@ look_at_identity(PgrHttpFacts *facts)
 	facts->started_us = PgStartTime + (POSTGRES_EPOCH_JDATE - UNIX_EPOCH_JDATE) * USECS_PER_DAY;
 }
 
+/* During a failover readers wait for the next primary's mark.  The standby stays in the pools until they give up. */
+static bool
+answers_reads(void)
+{
+	static int64 waiting_since_ms = 0;
+
+	if (!pgr_reads_must_wait())
+		waiting_since_ms = 0;
+	else if (waiting_since_ms == 0)
+		waiting_since_ms = pgr_now_ms();
+	return pgr_reads_are_allowed() &&
+		   (waiting_since_ms == 0 || pgr_now_ms() - waiting_since_ms < (int64) pgr_election_timeout * 3 / 2);
+}
+
 void
 pgr_http_look(PgrHttpFacts *facts)
 {
@@ -152,8 +166,7 @@ pgr_http_look(PgrHttpFacts *facts)
 	look_at_worker(facts);
 	facts->stopping = is_stopping();
 	facts->keeps_readers = pgr_now_ms() < (int64) pg_atomic_read_u64(&pgr_worker->readers_until_ms);
-	/* During a failover readers wait for the next primary's mark, and the standby stays in the pools. */
-	facts->reads_allowed = facts->keeps_readers ? pgr_reads_are_allowed() : !pgr_reads_must_wait();
+	facts->reads_allowed = answers_reads();
 	facts->excluded = !pgr_load_balance;
 	facts->recovering = RecoveryInProgress();
 	pgr_finding_get(PGR_FINDING_SESSIONS, why, sizeof(why));

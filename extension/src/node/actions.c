@@ -372,6 +372,7 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 			pgr_reads_allow(action->AllowReads.allowed);
 			break;
 		case PGR_ACTION_Vouch:
+			pgr_confirmed_raise(action->Vouch.confirmed);
 			pgr_confirmed_vouch(action->Vouch.for_standbys, action->Vouch.for_own_wal, action->Vouch.has_primary);
 			break;
 		case PGR_ACTION_FlushWal:

@@ -20,6 +20,7 @@
 
 #include "base/clock.h"
 #include "fence/fence.h"
+#include "receiver/hold.h"
 #include "wal/wal_position.h"
 
 /* A wait is this long at most before the next look at the timeline. */
@@ -44,9 +45,11 @@ pgr_sql_last_commit(PG_FUNCTION_ARGS)
 {
 	bool standby = RecoveryInProgress();
 	TimeLineID timeline;
-	/* A commit is visible while its record is still replayed. */
+	/* A commit is visible while its record is still replayed, but not while it is held back. */
 	XLogRecPtr end = standby ? GetCurrentReplayRecPtr(&timeline) : visible_end(false, &timeline);
 
+	if (standby && pgr_fence != NULL && pgr_hold_age_ms() >= 0)
+		end = visible_end(true, &timeline);
 	if (!standby && !pgr_fence_is_open() && !pgr_fence_reopens())
 		ereport(ERROR, (errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
 						errmsg("this server is not the primary now, and may lack the last commits"),

@@ -267,6 +267,7 @@ public final class HostActionCodec {
         out.bool(vouch.forStandbys());
         out.bool(vouch.forOwnWal());
         out.bool(vouch.hasPrimary());
+        Words.writeLsn(out, vouch.confirmed());
     }
 
     private static int levelNumber(Level level) {
@@ -345,7 +346,7 @@ public final class HostActionCodec {
             case 50 -> new Action.KeepReaders(in.i64(), Words.readLsn(in));
             case 54 -> new Action.NoteLogicalSlots(in.str());
             case 55 -> new Action.HoldLogins();
-            case 56 -> new Action.Vouch(in.bool(), in.bool(), in.bool());
+            case 56 -> new Action.Vouch(in.bool(), in.bool(), in.bool(), Words.readLsn(in));
             case 60 -> new Action.Notice(in.i64(), in.str());
             default -> throw new Malformed("unknown action " + tag);
         };

@@ -13,6 +13,10 @@ public record Lsn(long value) implements Comparable<Lsn> {
         return isAfter(other) ? this : other;
     }
 
+    public Lsn min(Lsn other) {
+        return isAfter(other) ? other : this;
+    }
+
     /** Bytes from {@code earlier} to here; negative if this position is the earlier one. */
     public long bytesAfter(Lsn earlier) {
         return value - earlier.value;

@@ -32,6 +32,7 @@ final class StandbyReads {
 
     void vouch(Action.Vouch next) {
         if (vouched.forOwnWal() && !next.forOwnWal()) end = Math.max(end, postgres.wal().completeEnd());
+        end = Math.max(end, next.confirmed().value());
         vouched = next;
     }
 

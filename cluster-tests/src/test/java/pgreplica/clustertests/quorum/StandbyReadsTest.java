@@ -15,6 +15,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
+import pgreplica.clustertests.clients.ReadPoolTest;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
@@ -27,6 +28,7 @@ import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 import pgreplica.harness.NodeStatus;
 import pgreplica.harness.run.Exec;
+import pgreplica.harness.run.Ports;
 import pgreplica.harness.run.ServerCopy;
 import pgreplica.harness.wire.Session;
 import pgreplica.harness.wire.SqlFailure;
@@ -50,6 +52,10 @@ class StandbyReadsTest {
             var primary = prepare(cluster, 1);
             var standby = cluster.others(primary).getFirst();
             var slow = cluster.others(primary).getLast();
+            String health = "127.0.0.1:" + Ports.reserve(1, cluster.blueprint().home()).getFirst();
+            standby.sql("alter system set pg_replica.http_listen = '" + health + "'");
+            // A primary whose commits wait for long would hand over.
+            primary.sql("select pg_replica.pause()");
             waitFor(cluster, primary, 2);
             for (int rows = 1; rows <= 3; rows++) {
                 primary.sql("app", "set synchronous_commit = remote_apply; " + INSERT);
@@ -60,6 +66,8 @@ class StandbyReadsTest {
                 report.query("begin isolation level repeatable read; " + COUNT, LIMIT);
                 var commit = commitWithout(List.of(slow), primary, standby);
                 keepsShowing(standby, "3");
+                standby.sql("call pg_replica.wait_for('" + standby.sql("select pg_replica.last_commit()").single()
+                        + "', '0 s')");
                 Await.condition("members() explains the wait", LIMIT,
                         () -> primary.sql("select m::text from pg_replica.members() m").column(0).toString()
                                 .contains("a commit that too few standbys have confirmed"),
@@ -69,16 +77,22 @@ class StandbyReadsTest {
                 Quorums.endReceiving(standby);
                 Await.condition("the commit is replayed", LIMIT, () -> standby.sql("app", COUNT).single().equals("4"),
                         cluster::describe);
-                for (var way : List.of(COUNT, "copy orders to stdout", "select lo_get(4711)"))
+                for (var way : List.of(COUNT, "copy orders to stdout", "select lo_get(4711)", "select definer()",
+                        "table view_of_orders"))
                     assertThat(read(standby, way)).as(way).isEqualTo(REFUSED);
+                assertThat(read(standby, "table view_of_no_table")).as("as pg_replica.overview").isEqualTo("1");
                 assertThat(report.query(COUNT, LIMIT).single()).as("an earlier snapshot").isEqualTo("3");
 
                 standby.restart();
                 standby.awaitStreaming(LIMIT);
                 assertThat(read(standby, COUNT)).as("after a restart").isEqualTo(REFUSED);
+                Await.condition("it is ready", LIMIT, () -> ReadPoolTest.says(health, "/health"), cluster::describe);
+                Await.condition("it leaves the read pool", LIMIT, () -> !ReadPoolTest.says(health, "/replica"),
+                        cluster::describe);
                 Quorums.thaw(slow);
                 assertThat(commit.await()).isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
                 awaitShown(cluster.nodes(), "4");
+                assertThat(ReadPoolTest.says(health, "/replica")).as("it is back in the read pool").isTrue();
             }
 
             // A standby that holds a commit back stops, and shows it as soon as its own flush is enough.
@@ -137,6 +151,30 @@ class StandbyReadsTest {
         }
     }
 
+    @Test
+    @Guards(P19)
+    void standbysAnswerWhileNobodyIsPromoted() throws Exception {
+        try (var cluster = Cluster.of(5).start()) {
+            var primary = prepare(cluster, 2);
+            var standbys = cluster.others(primary);
+            primary.sql("select pg_replica.pause()");
+            // Three standbys find the commit in their sockets, and no mark follows it.
+            commitWithout(standbys.subList(1, 4), primary, standbys.getFirst());
+            String end = standbys.getFirst().sql("select pg_last_wal_receive_lsn()").single();
+            awaitTrue(primary, "select bool_and(sent_lsn >= '" + end + "' and wait_event = 'WalSenderMain') "
+                    + "from pg_stat_replication join pg_stat_activity using (pid)");
+            primary.freezeTitled("walsender");
+            standbys.forEach(Quorums::thaw);
+            for (var standby : standbys) awaitTrue(standby, "select pg_last_wal_receive_lsn() >= '" + end + "'");
+            primary.kill();
+            for (var standby : standbys) {
+                Await.condition(standby + " has replayed the commit for its vote", LIMIT,
+                        () -> standby.sql("app", COUNT).single().equals("1"), cluster::describe);
+            }
+            awaitShown(standbys, "1");
+        }
+    }
+
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     @Guards(P11)
@@ -172,7 +210,10 @@ class StandbyReadsTest {
         primary.sql("create extension if not exists pg_replica");
         Quorums.awaitOneMind(cluster, k, cluster.others(primary));
         primary.sql("app", "create table orders (i int); alter table orders owner to app; "
-                + "select lo_from_bytea(4711, 'x'); alter large object 4711 owner to app");
+                + "select lo_from_bytea(4711, 'x'); alter large object 4711 owner to app; "
+                + "create function definer() returns bigint language sql security definer as '" + COUNT + "'; "
+                + "create view view_of_orders as " + COUNT + "; create view view_of_no_table as select 1; "
+                + "grant select on view_of_orders, view_of_no_table to app");
         awaitShown(cluster.nodes(), "0");
         return primary;
     }
@@ -186,11 +227,13 @@ class StandbyReadsTest {
     private static SentStatement commitWithout(List<Node> others, Node primary, Node standby) throws Exception {
         Quorums.stopReceiving(others.toArray(Node[]::new));
         var commit = SentStatement.send(primary, INSERT).awaitWaiting();
-        String flushed = "select pg_last_wal_receive_lsn() >= '"
-                + primary.sql("select pg_current_wal_flush_lsn()").single() + "'";
-        Await.condition(standby + " has the commit", LIMIT, () -> standby.sql(flushed).single().equals("t"),
-                standby::describe);
+        awaitTrue(standby, "select pg_last_wal_receive_lsn() >= '"
+                + primary.sql("select pg_current_wal_flush_lsn()").single() + "'");
         return commit;
+    }
+
+    private static void awaitTrue(Node node, String query) {
+        Await.condition(node + ": " + query, LIMIT, () -> node.sql(query).single().equals("t"), node::describe);
     }
 
     private static void keepsShowing(Node standby, String rows) {

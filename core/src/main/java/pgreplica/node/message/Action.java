@@ -218,9 +218,10 @@ public sealed interface Action {
      * @param forStandbys no failover discards what standbys confirm to the primary here, and it may tell them so
      * @param forOwnWal   the standby here may show all its WAL, without a word of a primary
      * @param hasPrimary  a broken stream can be replaced, for which replay must hold no commit back
+     * @param confirmed   the standby here may show the commits up to here, without a word of a primary
      */
-    record Vouch(boolean forStandbys, boolean forOwnWal, boolean hasPrimary) implements ForUsers {
-        public static final Vouch NONE = new Vouch(false, false, false);
+    record Vouch(boolean forStandbys, boolean forOwnWal, boolean hasPrimary, Lsn confirmed) implements ForUsers {
+        public static final Vouch NONE = new Vouch(false, false, false, Lsn.ZERO);
     }
 
     /** The addresses of the nodes. After this action the host also accepts unlisted nodes that know the secret. */

@@ -1,13 +1,18 @@
 package pgreplica.node.server;
 
+import java.util.ArrayList;
 import java.util.Optional;
+import pgreplica.base.Lsn;
 import pgreplica.base.Timeline;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.instance.SyncReading;
+import pgreplica.instance.WalReport;
+import pgreplica.node.facts.Candidates;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.Primary;
+import pgreplica.node.facts.Reports;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.SyncWish;
 import pgreplica.node.state.NodeState.SyncAsked;
@@ -92,10 +97,40 @@ public final class SyncSetting {
                 && turn.leaderNode().filter(leader -> Membership.answers(turn, leader))
                         .flatMap(leader -> turn.peer(leader).status()).filter(said -> said.phase() == Phase.PRIMARY)
                         .isPresent();
-        var vouched = new Action.Vouch(forStandbys, forOwnWal, hasPrimary);
+        var vouched = new Action.Vouch(forStandbys, forOwnWal, hasPrimary, reportedEnd(turn));
         if (vouched.equals(asked.vouched())) return;
         turn.syncAsked = new SyncAsked(asked.text(), asked.atMillis(), asked.reads(), vouched);
         turn.act(vouched);
+    }
+
+    /**
+     * How far k standbys have reported the last primary's WAL, while nobody is promoted. That is as safe as a commit
+     * that it has acknowledged, if the leader has it too: it may promote itself by reports from before a late flush.
+     */
+    private static Lsn reportedEnd(Turn turn) {
+        var sync = turn.cluster.sync();
+        var last = turn.cluster.latest();
+        boolean waits = turn.observed.isStandby() && turn.gate.upstream().isEmpty() && sync.waits();
+        if (!waits || last.isEmpty() || !turn.knowsWhatWasDecided() || !turn.applied.term().equals(turn.term()))
+            return Lsn.ZERO;
+        var timeline = last.get().timeline();
+        var reports = Reports.of(turn);
+        reports.put(turn.self(), OwnData.report(turn));
+        var ends = new ArrayList<Lsn>();
+        for (var member : sync.members()) {
+            var report = reports.getOrDefault(member.node(), Candidates.NO_REPORT);
+            boolean counts = report.incarnation() == member.incarnation() && !member.node().equals(last.get().node());
+            ends.add(counts ? endOn(timeline, report) : Lsn.ZERO);
+        }
+        ends.sort(null);
+        var end = ends.get(ends.size() - sync.standbys()).min(endOn(timeline, reports.get(turn.self())));
+        var leader = turn.leaderNode().get();
+        if (turn.peer(leader).isWitness()) return end;
+        return end.min(endOn(timeline, reports.getOrDefault(leader, Candidates.NO_REPORT)));
+    }
+
+    private static Lsn endOn(Timeline timeline, WalReport report) {
+        return report.isValid() && !report.primary() && report.timeline().equals(timeline) ? report.end() : Lsn.ZERO;
     }
 
     /** In a sync set of two, all that the standby has received from the last primary is on both members. */
