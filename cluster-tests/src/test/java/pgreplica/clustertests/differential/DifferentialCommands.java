@@ -74,9 +74,10 @@ class DifferentialCommands {
     private static void refusePartialFile(Side side) {
         side.switchOver();
         var former = side.primary();
-        assertThat(hasPartialFileToArchive(former)).as("after the promotion").isTrue();
+        assertThat(former.sql("select pg_ls_dir('pg_wal')").column(0)).anyMatch(name -> name.endsWith(".partial"));
+        side.awaitOfNodes("the primary skips the file", () -> !hasPartialFileToArchive(former));
+        side.note("a refused .partial file of a primary", hasPartialFileToArchive(former) ? "waits" : "is skipped");
         side.switchOver();
-        side.awaitOfNodes("the file is skipped", () -> !hasPartialFileToArchive(former));
         side.note("a refused .partial file of a former primary",
                 hasPartialFileToArchive(former) ? "waits" : "is skipped");
     }
