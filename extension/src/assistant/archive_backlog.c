@@ -73,7 +73,7 @@ pgr_archive_backlog_count(void)
 
 	pgr_file_foreach (copy, PGR_BACKLOG_DIRECTORY, NULL)
 		files += IsXLogFileName(copy.name);
-	if (is_without_archiver())
+	if (is_without_archiver() && !pgr_witness)
 		pgr_file_foreach (entry, PGR_STATUS_DIRECTORY, NULL)
 			files += pgr_archive_status_is(entry.name, PGR_READY, name);
 	return files;

@@ -11,6 +11,7 @@
 
 #include "assistant/archive_frontier.h"
 #include "check/subjects.h"
+#include "settings/settings.h"
 
 #define PLAIN_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_+-./["
 #define WRAPPERS " env envdir exec nice timeout sh bash if then " /* the next word is run, or envdir's next but one */
@@ -63,7 +64,7 @@ pgr_report_archive_program(PgrReport *to)
 {
 	char *program;
 
-	if (XLogArchiveMode != ARCHIVE_MODE_ON || !RecoveryInProgress() || pgr_archive_has_library())
+	if (XLogArchiveMode != ARCHIVE_MODE_ON || !RecoveryInProgress() || pgr_witness || pgr_archive_has_library())
 		return;
 	program = missing_program(pstrdup(XLogArchiveCommand));
 	if (program != NULL)

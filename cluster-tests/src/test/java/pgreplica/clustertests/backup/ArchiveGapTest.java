@@ -21,6 +21,7 @@ import pgreplica.clustertests.differential.DifferentialTools;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
+import pgreplica.clustertests.support.Recipe;
 import pgreplica.clustertests.upgrade.EncryptFirstTest;
 import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Await;
@@ -223,6 +224,29 @@ class ArchiveGapTest {
                     "env PATH=/opt/bin no-such-program", "sh -c 'cp %p x'", "A=b!c cp %p x"))
                 assertThat(problemsWith(standby, command)).as(command).doesNotContain("archive program");
             assertThat(ran).doesNotExist();
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aWitnessHasNothingToArchive() throws IOException {
+        try (var cluster = Cluster.of(3).configInside().set("archive_mode", "on")
+                .set("archive_command", "no-such-program %p").create()) {
+            var witness = cluster.node("n3");
+            // A witness gets the SQL functions before it becomes one, and may fill a segment meanwhile.
+            Recipe.in("upgrades.md", "Major upgrades by hand").get(1).with("/new/bin/", "").with("/new/data", "$PGDATA")
+                    .followOn(cluster, witness);
+            Files.createFile(witness.files().data().resolve("pg_wal/archive_status/000000010000000000000001.ready"));
+            witness.reconfigure(Map.of("pg_replica.witness", "on"));
+            cluster.startAll();
+            var primary = cluster.awaitPrimary();
+            var standby = cluster.node(primary.equals(cluster.node("n1")) ? "n2" : "n1").awaitStreaming(LIMIT);
+            primary.sql("create extension if not exists pg_replica");
+            Await.condition("the standby has the functions", LIMIT,
+                    () -> standby.sql("select to_regnamespace('pg_replica')").single() != null, standby::describe);
+            assertThat(problems(standby)).contains("archive program");
+            assertThat(problems(witness)).isEmpty();
         }
     }
 
