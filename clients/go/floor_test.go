@@ -83,6 +83,7 @@ func TestALoginDoesNotWaitForAPrimaryWhosePortIsClosed(t *testing.T) {
 func TestOneWarningNamesANodeThatCannotBeFollowedUnlessItIsDown(t *testing.T) {
 	for fault, words := range map[string]string{
 		"closed": "does not answer on 'db2', 'db3'", "hidden": "address of 'db3'", "unknown": "found for 'db3'", "down": "",
+		"only HTTP": "address of 'db3'", "unlisted": "the list of hosts lacks a node",
 	} {
 		f, states := newFake(t), new(sync.Map)
 		f.change(func() {
@@ -93,6 +94,10 @@ func TestOneWarningNamesANodeThatCannotBeFollowedUnlessItIsDown(t *testing.T) {
 				states.Store("db3", "unknown")
 			case "down":
 				f.nodes[2].frozen, f.running = true, 2
+			case "only HTTP":
+				f.nodes[2].port = f.nodes[2].listen(func(net.Conn) { <-t.Context().Done() })
+			case "unlisted":
+				f.running = 5
 			default:
 				f.nodes[2].frozen = true
 			}

@@ -98,22 +98,29 @@ func (c *cluster) look(ctx context.Context) map[node]string {
 	for _, n := range c.nodes {
 		ips := c.names[n.host].ips(ctx, 0)
 		switch {
-		case heard[n] || len(ips) == 0:
-		case slices.ContainsFunc(ips, func(ip string) bool {
+		case len(ips) == 0 || primary != nil && n == primary.node:
+		case !slices.ContainsFunc(ips, func(ip string) bool {
 			ctx, cancel := context.WithTimeout(ctx, knockTime)
 			defer cancel()
 			return c.knock(ctx, n, ip) == answered
 		}):
-			closed, ports = append(closed, n), append(ports, strconv.Itoa(int(n.httpPort)))
-		default:
 			unreached = append(unreached, n)
+		case !heard[n]:
+			closed, ports = append(closed, n), append(ports, strconv.Itoa(int(n.httpPort)))
 		}
 	}
 	for _, n := range closed {
 		suspects[n] = closedPort + strings.Join(slices.Compact(slices.Clone(ports)), ", ") +
 			" does not answer on %s, so check http_listen and the firewall there"
 	}
-	if len(unreached) > 0 && primary != nil && runningNodes(ctx, c.dial, primary) > len(c.nodes)-len(unreached) {
+	if primary == nil {
+		return suspects
+	}
+	mayBeDown := len(c.nodes) - runningNodes(ctx, c.dial, primary)
+	if mayBeDown < 0 {
+		warnOnce(notNoticed + "the list of hosts lacks a node that runs, so call connection_string() again")
+	}
+	if len(unreached) > mayBeDown {
 		for _, n := range unreached {
 			suspects[n] = "more nodes run than this host reaches, so check the address of %s and the firewall there"
 		}

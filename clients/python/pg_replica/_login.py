@@ -20,7 +20,7 @@ from urllib.parse import unquote
 from ._cluster import SEARCH_SECONDS, Cluster, Session, is_failing_over
 from ._http import Answer, Node
 from ._knock import Door, Knock
-from ._log import LOG, NOT_NOTICED, NOT_RESOLVED, warn_once
+from ._log import NOT_NOTICED, NOT_RESOLVED, warn_once
 from ._sockets import TCP_TIMEOUTS, Socket
 from ._threads import in_own_thread, pause
 
@@ -280,7 +280,7 @@ class Login:
         elif self._asked and not self.cluster.unusable:
             self.cluster.unusable = True
             if not self.cluster.survey.has_found_closed_port:
-                LOG.warning("%s%s", NOT_NOTICED, _what_is_missing(self.cluster.nodes, http_listen, others))
+                warn_once(NOT_NOTICED + _what_is_missing(self.cluster.nodes, http_listen, others))
         self.cluster.watch(self._session)
 
     def _move(self, http_listen: str | None) -> bool:

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable
 
 from ._http import Node, ask, running_nodes
 from ._knock import Door, Knock
-from ._log import LOG, NOT_NOTICED
+from ._log import LOG, NOT_NOTICED, warn_once
 from ._names import Name
 from ._threads import pause
 
@@ -50,13 +50,15 @@ class Survey:
         """Returns the nodes that run without an HTTP port, and the silent ones if not all of these can be down."""
         places = [place for name in self._names for place in name.places]
         answers = list(ask(places))
-        silent = {place.node for place in places} - {answer.place.node for answer in answers}
-        knocks = [(place.node, Knock(place.family, place.of_server())) for place in places if place.node in silent]
-        closed = {node for node, knock in knocks if knock.wait(KNOCK_SECONDS) is Door.ANSWERED}
-        silent -= closed
         primary = next((answer.place for answer in answers if answer.cluster_id), None)
-        is_hidden = silent and primary and running_nodes(primary) > len(self._names) - len(silent)
-        return closed, silent if is_hidden else set()
+        others = [place for place in places if not primary or place.node != primary.node]
+        knocks = [(place.node, Knock(place.family, place.of_server())) for place in others]
+        reached = {node for node, knock in knocks if knock.wait(KNOCK_SECONDS) is Door.ANSWERED}
+        silent = {place.node for place in others} - reached
+        may_be_down = len(self._names) - (running_nodes(primary) if primary else 0)
+        if may_be_down < 0:
+            warn_once(NOT_NOTICED + "the list of hosts lacks a node that runs, so call connection_string() again")
+        return reached - {answer.place.node for answer in answers}, silent if len(silent) > may_be_down else set()
 
     def _warn(self, nodes: Iterable[Node], reason: str) -> None:
         if news := set(nodes) - self._warned:

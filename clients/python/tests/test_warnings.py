@@ -5,9 +5,10 @@ import socket
 import threading
 
 import pytest
+from fakes import wait_until
 
 import pg_replica.psycopg
-from pg_replica import _cluster
+from pg_replica import _cluster, _login
 
 pytestmark = pytest.mark.with_survey
 
@@ -48,6 +49,31 @@ def test_a_silent_node_gets_a_warning_only_if_it_runs(cluster, names, surveyed, 
         stop(cluster.nodes[2])
     surveyed(cluster.named_url())
     assert ['address of "db3"' in each for each in warnings()] == [True] * runs
+
+
+@pytest.mark.parametrize("runs", [False, True])
+def test_a_closed_port_of_postgresql_gets_a_warning_although_the_http_port_answers(
+    cluster, names, surveyed, warnings, runs
+):
+    cluster.running = 2 + runs
+    cluster.nodes[2].listeners[0].shutdown(socket.SHUT_RDWR)
+    surveyed(cluster.named_url())
+    assert ['address of "db3"' in each for each in warnings()] == [True] * runs
+
+
+def test_a_list_that_lacks_a_running_node_gets_one_warning(cluster, names, surveyed, warnings):
+    cluster.running = 5
+    surveyed(cluster.named_url())
+    assert len(warnings()) == 1 and "the list of hosts lacks a node" in warnings()[0]
+
+
+def test_a_port_that_fails_again_gets_no_second_warning(cluster, warnings):
+    for _ in range(2):
+        cluster.primary.http = b""
+        with pg_replica.psycopg.connect(cluster.url(), autocommit=True):
+            cluster.primary.http = None
+            wait_until(lambda: not any(each.unusable for each in _login._clusters.values()))
+    assert len(warnings()) == 1 and "the primary does not answer" in warnings()[0]
 
 
 def test_a_mistyped_name_gets_one_warning_at_the_login(cluster, names, surveyed, warnings):
