@@ -86,6 +86,8 @@ final class ResolvingConnection implements InvocationHandler {
             return method.invoke(real, arguments);
         } catch (InvocationTargetException thrown) {
             var failure = thrown.getCause();
+            // The driver's farewell fails on a connection whose loss it has not noticed yet.
+            if (method.getName().equals("close") && real.isClosed()) return null;
             if (state == State.SPENT || !real.isClosed()) throw failure;
             if (isTidying(method.getName(), arguments)) return tidyUp(method.getName(), failure);
             boolean isRetry = state == State.RETURNED && hasFailedWith(NOT_COMMITTED);

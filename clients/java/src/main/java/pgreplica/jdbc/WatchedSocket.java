@@ -21,6 +21,7 @@ final class WatchedSocket extends NodeSocket {
     private volatile String node;
     private volatile String successor;
     private volatile boolean answered;
+    private volatile boolean hasDroppedWrite;
     private volatile long unansweredSince = NEVER;
     private volatile long idleFrom;
 
@@ -41,7 +42,10 @@ final class WatchedSocket extends NodeSocket {
         return unansweredSince < time && Clock.now() < idleFrom;
     }
 
-    /** Makes the present call fail, and all later ones. */
+    /**
+     * Makes the present call fail, and all later reads. Under TLS the driver does not see that this socket is closed, and
+     * its close() would fail. So timeouts can still be set, and one write is lost without an error, as in TCP.
+     */
     void abort(String primary) {
         successor = primary;
         try (this) {
@@ -63,6 +67,16 @@ final class WatchedSocket extends NodeSocket {
         } catch (IOException failure) {
             throw broken(failure);
         }
+    }
+
+    @Override
+    public int getSoTimeout() throws SocketException {
+        return successor == null ? super.getSoTimeout() : 0;
+    }
+
+    @Override
+    public void setSoTimeout(int millis) throws SocketException {
+        if (successor == null) super.setSoTimeout(millis);
     }
 
     @Override
@@ -103,6 +117,10 @@ final class WatchedSocket extends NodeSocket {
 
             @Override
             public void write(byte[] bytes, int offset, int length) throws IOException {
+                if (successor != null && !hasDroppedWrite) {
+                    hasDroppedWrite = true;
+                    return;
+                }
                 beginCall();
                 try {
                     out.write(bytes, offset, length);
