@@ -68,6 +68,21 @@ func TestALoginInALongFailoverGoesNowhereNearTheFrozenPrimary(t *testing.T) {
 	expect(t, "logins", look(f, func() int { return f.nodes[0].logins }), 1)
 }
 
+// So does plain pgx, which tries that one first.
+func TestABlindLoginFindsANodeThatIsPromotedWhileItWaitsForTheFormerPrimary(t *testing.T) {
+	f := newFake(t)
+	_ = connectTo(t, f.url()).Close(t.Context())
+	f.change(func() {
+		f.nodes[1].http, f.nodes[2].http = "closed", "closed"
+		f.primary.frozen, f.primary = true, nil
+	})
+	go func() {
+		await(t, "the login waits", func() bool { return look(f, func() int { return f.nodes[0].logins }) == 2 })
+		f.promote(2)
+	}()
+	expectAt(t, connectTo(t, f.url()+"&connect_timeout=1"), f.nodes[2])
+}
+
 func TestALoginDoesNotWaitForAPrimaryWhosePortIsClosed(t *testing.T) {
 	for promoted := range 2 {
 		f := newFake(t)

@@ -193,6 +193,10 @@ func (f *follower) prepare(ctx context.Context, config *pgx.ConnConfig) (err err
 	attempts := attemptsOf(&config.Config)
 	slices.SortStableFunc(attempts, func(a, b *pgconn.FallbackConfig) int { return l.rank(a) - l.rank(b) })
 	attempts = slices.DeleteFunc(attempts, func(a *pgconn.FallbackConfig) bool { return l.isGone && l.rank(a) > 0 })
+	// A node may be promoted during the wait for the former primary.
+	if former := slices.IndexFunc(attempts, func(a *pgconn.FallbackConfig) bool { return l.rank(a) > 0 }); former > 0 {
+		attempts = append(attempts, attempts[:former]...)
+	}
 	config.Host, config.Port, config.TLSConfig = attempts[0].Host, attempts[0].Port, attempts[0].TLSConfig
 	config.Fallbacks = attempts[1:]
 	return nil

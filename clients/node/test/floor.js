@@ -15,7 +15,7 @@ for (const [name, config] of Object.entries(writers)) {
 }
 
 // pg has no COPY of its own. In a pipeline, the server does not read the second statement during the first.
-const loader = await new Pool({ connectionString, pipeline: true }).connect().catch(() => undefined);
+const loader = await new Pool({ connectionString, pipeline: true }).connect().catch(console.log);
 Promise.all([
     loader?.query('INSERT INTO slow VALUES (0)'),
     loader?.query('SELECT length($1::text)', [' '.repeat(30_000_000)]),

@@ -196,13 +196,15 @@ class Login:
         return bool(again._primary and again._primary.place.node == node)
 
     def nodes(self) -> list[Node]:
-        """The primary comes first, and a former one that is silent last."""
+        """The primary comes first. A former one that is silent has the others before it, and again after it, since one
+        may be promoted during the wait."""
         if not self.cluster:
             return []
         ranks = {self.cluster.latest.node: 1} if self._asked and self.cluster.latest else {}
         ranks |= {answer.place.node: -answer.is_primary for answer in self._others}
         ranks |= {self._primary.place.node: -2} if self._primary else {}
-        return sorted((node for node in self.cluster.nodes if node != self._gone), key=lambda node: ranks.get(node, 0))
+        nodes = sorted((node for node in self.cluster.nodes if node != self._gone), key=lambda node: ranks.get(node, 0))
+        return nodes + nodes[:-1] if ranks.get(nodes[-1]) == 1 else nodes
 
     def order(self) -> dict[str, str]:
         """The parameters for libpq that put the primary first, and the TCP timeouts that the application left out."""

@@ -53,6 +53,16 @@ def test_a_login_in_a_long_failover_goes_nowhere_near_the_frozen_primary(cluster
     assert cluster.nodes[0].logins == 1
 
 
+def test_a_blind_login_finds_a_node_that_is_promoted_while_it_waits_for_the_former_primary(cluster, driver):
+    """So does the plain driver, which tries that one first."""
+    driver.connect(cluster.url())
+    driver.close()
+    cluster.nodes[1].http, cluster.nodes[2].http = b"", b""
+    cluster.nodes[0].frozen, cluster.primary = True, None
+    threading.Thread(target=lambda: (wait_until(lambda: cluster.nodes[0].logins == 2), cluster.promote(2))).start()
+    assert driver.port(driver.connect(cluster.url() + "&connect_timeout=2")) == cluster.nodes[2].port
+
+
 @pytest.mark.parametrize("promoted", [0, 1])
 def test_a_login_does_not_wait_for_a_primary_whose_port_is_closed(cluster, driver, monkeypatch, promoted):
     monkeypatch.setattr(_login, "PATIENCE_SECONDS", 3600)
