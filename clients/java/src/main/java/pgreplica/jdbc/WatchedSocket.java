@@ -43,8 +43,8 @@ final class WatchedSocket extends NodeSocket {
     }
 
     /**
-     * Makes the present call fail, and all later reads. Under TLS the driver does not see that this socket is closed, and
-     * its close() would fail. So timeouts can still be set, and one write is lost without an error, as in TCP.
+     * Makes the present call fail, and all later reads. Under TLS the driver does not see that this socket is closed,
+     * and its close() would fail. So timeouts can still be set, and one write is lost without an error, as in TCP.
      */
     void abort(String primary) {
         successor = primary;
