@@ -186,7 +186,8 @@ class HttpLibrariesTest {
         var command = language.writers();
         try (var cluster = calm(inNamespaces()).start();
                 var program = new Program(cluster, command,
-                        prepare(cluster, language.word()) + "&tcp_user_timeout=60000")) {
+                        prepare(cluster, language.word()).replace("&tcp_user_timeout=6000", "")
+                                + "&tcp_user_timeout=60000")) {
             var primary = cluster.awaitPrimary();
             program.awaitCommits(primary);
             try (var holder = Session.open(primary.superuser("app"), LIMIT)) {
