@@ -1,7 +1,7 @@
 # A cluster of three, without an operator or Helm. docs/kubernetes.md is the manual. Put in the name of your image,
 # twice. Then:
-#   kubectl create secret generic pg --from-literal=password='choose-one' \
-#       --from-literal=secret="$(openssl rand -hex 32)"
+#   openssl rand -hex 32 |
+#       kubectl create secret generic pg --from-literal=password='choose-one' --from-file=secret=/dev/stdin
 #   kubectl apply -f pg_replica.yaml
 #
 # In the repository, ./dev chart --write renders this file from packaging/helm.
