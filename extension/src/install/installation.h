@@ -43,6 +43,7 @@ typedef struct PgrInstallation
 	bool answers[PGR_MAX_NODES]; /* it has our secret, and runs or waits for its restart */
 	bool cluster_runs;			 /* one of them runs */
 	bool one_waits;				 /* another server has called found() or join(), and has not restarted */
+	bool founder_has_no_trust;	 /* it waits, and had no "trust" rule at its last call of found() */
 
 	/* install/running_cluster.c: nodes that run without one may have founded no cluster yet */
 	bool has_primary;

@@ -25,6 +25,7 @@
 
 #include "base/clock.h"
 #include "base/process.h"
+#include "base/text.h"
 #include "install/installation.h"
 #include "peers/addresses.h"
 #include "peers/auth.h"
@@ -161,6 +162,7 @@ pgr_reception_is_open(void)
 /* Until its restart the founder may have no TLS, and then join() cannot log in to ask what commits wait for. */
 static const char *const modes[] = {NULL, NULL, "off", "quorum", "quorum_available", "auto"};
 #define NOTE_STANDBY 8
+#define NOTE_NO_TRUST 128 /* nor for its rules */
 
 static uint8
 note_of_founder(const PgrInstallation *it)
@@ -170,7 +172,8 @@ note_of_founder(const PgrInstallation *it)
 
 	while (mode + 1 < lengthof(modes) && pg_strcasecmp(modes[mode], it->sync_mode) != 0)
 		mode++;
-	return mode + NOTE_STANDBY * (standbys != NULL ? atoi(standbys) : it->sync.standbys);
+	return mode + NOTE_STANDBY * (standbys != NULL ? atoi(standbys) : it->sync.standbys) +
+		   (pgr_trust_checksum() == pgr_text_checksum("", 0) ? NOTE_NO_TRUST : 0);
 }
 
 void
@@ -181,7 +184,8 @@ pgr_reception_take_note(PgrInstallation *it, int node)
 	if (mode >= lengthof(modes) || modes[mode] == NULL)
 		return;
 	it->sync.mode = modes[mode];
-	it->sync.standbys = pgr_peers[node].note / NOTE_STANDBY;
+	it->sync.standbys = pgr_peers[node].note % NOTE_NO_TRUST / NOTE_STANDBY;
+	it->founder_has_no_trust = pgr_peers[node].note >= NOTE_NO_TRUST;
 }
 
 /* True: there is a worker, and it has been told. */

@@ -38,9 +38,9 @@ pgr_trust_refuse_dormant(const PgrInstallation *it)
 {
 	for (int i = 0; i < it->n_settings; i++)
 		if (strcmp(it->settings[i].name, "listen_addresses") == 0)
-			refuse_rule("address NOT IN ('localhost', 'samehost')"
-						" AND (address ~ '^(127[.]|::1$)' AND netmask ~ '^(255|ffff)') IS NOT TRUE",
-						NULL, "admit other hosts, because a node listens on all addresses",
+			refuse_rule("type <> 'local' AND (current_setting('listen_addresses') = '' OR address NOT IN ('localhost',"
+						" 'samehost') AND (address ~ '^(127[.]|::1$)' AND netmask ~ '^(255|ffff)') IS NOT TRUE)",
+						NULL, "admit more clients, because a node listens on all addresses",
 						"To keep it, set listen_addresses yourself. ");
 	if (pgr_install_file_setting("ssl") == NULL)
 		refuse_rule("type = 'hostssl' AND NOT current_setting('ssl')::boolean", NULL,
@@ -68,6 +68,6 @@ pgr_trust_refuse_beyond_cluster(const PgrInstallation *it)
 	if (rules != NULL)
 		refuse_rule("words NOT IN (SELECT " WORDS_OF("line") " FROM string_to_table($1, E'\\n') line)", rules, harm,
 					"To keep it, add it on the other nodes. ");
-	else if (pgr_secret_trust(it->secret, &checksum) && checksum != pgr_trust_checksum())
+	else if (it->founder_has_no_trust || (pgr_secret_trust(it->secret, &checksum) && checksum != pgr_trust_checksum()))
 		refuse_rule("true", NULL, harm, "Only the very \"trust\" rules that the founder had at found() may stay. ");
 }

@@ -12,6 +12,7 @@ import static pgreplica.harness.Await.LIMIT;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -27,6 +28,7 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
+import pgreplica.harness.wire.Session;
 
 /** What found(), join() and remove_node() do with the secret, and with the doors of pg_hba.conf. */
 @Tag("cluster")
@@ -132,10 +134,45 @@ class SecretKeptTest {
                         "host all all all trust", "hostssl all all 127.0.0.1/32 trust")) {
                     Files.writeString(node.files().hba(), rules + rule + "\n");
                     assertThatThrownBy(() -> install(node, call)).as(rule)
-                            .hasMessageContaining(rule.startsWith("hostssl") ? "into force" : "admit other hosts");
+                            .hasMessageContaining(rule.startsWith("hostssl") ? "into force" : "admit more clients");
                 }
                 Files.writeString(node.files().hba(), rules);
                 assertThat(install(node, call)).contains("listen_addresses = '*'");
+            }
+            EncryptionTest.append(node, List.of("listen_addresses = ''"));
+            node.restart();
+            node.awaitAccepting(LIMIT);
+            assertThatThrownBy(() -> install(node, "found" + arguments + ")")).as("of a server without TCP")
+                    .hasMessageContaining("admit more clients");
+        }
+    }
+
+    /** The secret is the operator's, or that of a first site, so it does not tell of this founder's rules. */
+    @Test
+    @Guards(P12)
+    void aFounderWithoutTrustRulesRefusesThemWithAnySecret() throws IOException {
+        try (var cluster = JoinTest.ordinaryServers(3)) {
+            var founder = cluster.node("n1");
+            var joiner = cluster.node("n2");
+            for (var node : List.of(founder, joiner)) node.start().awaitAccepting(LIMIT);
+            var secret = "the secret of an operator";
+            var directory = Files.createDirectory(Path.of(founder.files().data() + ".pg_replica"));
+            var file = Files.writeString(directory.resolve("secret"), secret);
+            Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-------"));
+            List.of(directory, file).forEach(Account.forServers()::own);
+            var found = "found('" + listOf(cluster.nodes()) + "')";
+            var join = "join('" + listOf(cluster.nodes()) + "', '" + secret + "')";
+            var rules = Files.readString(founder.files().hba());
+            founder.sql("create extension pg_replica");
+
+            try (var session = Session.open(founder.superuser("postgres"), LIMIT)) {
+                Files.writeString(founder.files().hba(), rules.replace("trust", "peer"));
+                session.query("select pg_replica." + found, LIMIT);
+                assertThatThrownBy(() -> install(joiner, join)).hasMessageContaining("that the cluster does not trust");
+
+                Files.writeString(founder.files().hba(), rules);
+                session.query("select pg_replica." + found, LIMIT);
+                assertThat(install(joiner, join)).contains("takes a copy");
             }
         }
     }
