@@ -260,6 +260,7 @@ test_secret(void)
 	CHECK(pgr_secret_trust(secret, &trust) && trust == 0xC0FFEE);
 	CHECK(!pgr_secret_trust("a secret of our own", &trust));
 	CHECK(pgr_secret_facts(secret, &major, &system_identifier));
+	CHECK(!pgr_secret_facts("5f0c7a9e31d2b8465f0c7a9e31d2b846", &major, &system_identifier));
 	CHECK(major == PG_VERSION_NUM / 10000 && system_identifier == GetSystemIdentifier());
 	CHECK(strcmp(secret, pgr_secret_new(0xC0FFEE)) != 0);
 	CHECK(strcmp(given(psprintf(" %.30s\r\n%s\r\n", secret, secret + 30)), secret) == 0);

@@ -59,9 +59,10 @@ pgr_secret_facts(const char *secret, int *major, uint64 *system_identifier)
 	unsigned int check;
 	int end = 0;
 
-	return sscanf(secret, "%d-" UINT64_FORMAT "-%48[0-9a-f]-%8x%n", major, system_identifier, random, &check, &end) ==
-			   4 &&
-		   secret[end] == '\0' && end > CHECK_SIZE && check == pgr_text_checksum(secret, end - CHECK_SIZE);
+	/* An operator's own secret may begin with digits, too, and must leave the two results alone. */
+	return sscanf(secret, "%*d-%*[0-9]-%48[0-9a-f]-%8x%n", random, &check, &end) == 2 && secret[end] == '\0' &&
+		   end > CHECK_SIZE && check == pgr_text_checksum(secret, end - CHECK_SIZE) &&
+		   sscanf(secret, "%d-" UINT64_FORMAT, major, system_identifier) == 2;
 }
 
 bool

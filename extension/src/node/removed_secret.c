@@ -78,15 +78,19 @@ pgr_removed_secret_tend(PgrLoop *loop)
 {
 	static Deleted secret, former, password;
 	static bool removed = false;
-	bool has_secret = is_ours(pgr_secret_file, "secret");
+	bool is_made;
+	bool has_secret;
 
 	/* A child could not hand the content on to the worker. */
 	if (loop->child || removed == is_removed())
 		return;
 	removed = !removed;
 	pgr_loop_begin_storing(loop);
+	is_made = pgr_password_is_made();
+	/* Who installs by hand may choose the same place, but has a password and a directory of their own. */
+	has_secret = is_ours(pgr_secret_file, "secret") && (is_made || strstr(pgr_secret_file, ".pg_replica/") != NULL);
 	follow(pgr_secret_file, &secret, removed && has_secret);
 	follow(pgr_sprintf("%s.former", pgr_secret_file), &former, removed && has_secret);
-	follow(pgr_passfile, &password, removed && is_ours(pgr_passfile, "passfile") && pgr_password_is_made());
+	follow(pgr_passfile, &password, removed && is_ours(pgr_passfile, "passfile") && is_made);
 	pgr_loop_end_storing(loop);
 }

@@ -150,12 +150,12 @@ class SecretKeptTest {
     /** The secret is the operator's, or that of a first site, so it does not tell of this founder's rules. */
     @Test
     @Guards(P12)
-    void aFounderWithoutTrustRulesRefusesThemWithAnySecret() throws IOException {
+    void aFounderWithoutTrustRulesRefusesThemWithAnySecret() throws Exception {
         try (var cluster = JoinTest.ordinaryServers(3)) {
             var founder = cluster.node("n1");
             var joiner = cluster.node("n2");
             for (var node : List.of(founder, joiner)) node.start().awaitAccepting(LIMIT);
-            var secret = "the secret of an operator";
+            var secret = "5f0c7a9e31d2b8465f0c7a9e31d2b846";
             var directory = Files.createDirectory(Path.of(founder.files().data() + ".pg_replica"));
             var file = Files.writeString(directory.resolve("secret"), secret);
             Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-------"));
