@@ -3,6 +3,7 @@ package pgreplica.node;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.node.Calls.request;
 
+import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -91,6 +92,23 @@ class WitnessQuorumTest {
         primaryAfter(6000, "none");
         assertThat(cluster.last("n2", Action.Reply.class).toString()).contains("ok=false", "start n1",
                 "quorum_available");
+    }
+
+    @Test
+    void oneCallAcceptsOldDataAlsoWhileTheWitnessLeads() {
+        for (var node : List.of("n1", "n2", "n3"))
+            cluster.give(node, new Event.Configured(new SyncWish(Mode.QUORUM_AVAILABLE, 0), false));
+        cluster.kill("n2");
+        for (int i = 0; i < 2; i++) {
+            cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + 5000);
+            primaryAfter(8000, "n1");
+        }
+        cluster.kill("n1");
+        cluster.start("n2");
+        primaryAfter(6000, "none");
+        assertThat(cluster.member("n3").state.raft().isLeader()).isTrue();
+        cluster.give("n2", request(1, "failover", "allow_loss"));
+        primaryAfter(6000, "n2");
     }
 
     @Test
