@@ -226,7 +226,8 @@ pgr_slots_of_others(char *names, size_t size, XLogRecPtr unread)
 	for (int i = 0; pgr_slot_next(&i, &slot);)
 	{
 		if (PgrSlotReader(&slot) != 0 || pgr_slot_is_ours(&slot) || slot.data.persistency != RS_PERSISTENT ||
-			PgrSlotIsSynced(&slot) || (RecoveryInProgress() && pgr_slot_is_copied(NameStr(slot.data.name))))
+			PgrSlotIsSynced(&slot) || pgr_slot_fate(&slot) == PGR_SLOT_LEFT_BEHIND ||
+			(RecoveryInProgress() && pgr_slot_is_copied(NameStr(slot.data.name))))
 			continue;
 		/* pg_failover_slots does not mark its copies.  It drops a standby's other logical slots itself. */
 		if (SlotIsLogical(&slot) && RecoveryInProgress() &&

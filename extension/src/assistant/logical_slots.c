@@ -4,12 +4,15 @@
  *
  * A reader that finds no slot may make a new one, and miss rows without an error.  So each node writes down the
  * primary's list of logical slots.  A new primary gives each name that it has no usable slot for to a physical slot.
+ * So do its standbys, because since 16 a reader can make its slot there.
  */
 #include "postgres.h"
 #include "base/compat.h"
 
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
+#include "libpq/libpq.h"
+#include "tcop/tcopprot.h"
 
 #include "assistant/assistant.h"
 #include "assistant/logical_slots.h"
@@ -19,7 +22,9 @@
 #include "fence/opening.h"
 #include "state/facts.h"
 #include "state/published_tables.h"
+#include "state/shared_memory.h"
 #include "state/state_directory.h"
+#include "wal/timeline_history.h"
 
 /* Begins the list that a primary writes down for itself. */
 #define OWN "own "
@@ -27,7 +32,27 @@
 #define HEARD (&pgr_published[PGR_PUBLISHED_SLOTS])
 #define AWAIT_FENCE_MS 50
 
+/* Some readers add a little to their position.  The record that begins a timeline is longer, and so is a commit. */
+#define POSITION_SLACK 32
+#define WATCHED_SLOTS 1024
+
 static char *known = NULL;
+static const char *assumed = "";
+
+/* In shared memory, by the slot's place: whether a reader has streamed from it since the promotion. */
+static volatile bool *resumed;
+
+void
+pgr_logical_slots_init(void)
+{
+	resumed = pgr_shared_part(WATCHED_SLOTS * sizeof(bool));
+}
+
+void
+pgr_logical_slots_assume(char *const *list, void *argument)
+{
+	assumed = strdup(list[0]);
+}
 
 bool
 pgr_is_failover_slot(const ReplicationSlot *slot)
@@ -93,11 +118,11 @@ remember(const char *list)
 }
 
 /*
- * On a former primary these slots would keep WAL for nobody, and stand in the way of copies.  Rows of the catalogs that
- * they need may be gone.  The slot sync worker drops its own.
+ * On a former primary logical slots would keep WAL for nobody, and rows of the catalogs that they need may be gone.
+ * They stand in the way of copies, as does a name that the primary has freed.  The slot sync worker drops its own.
  */
 static void
-drop_former_slots(const char *list)
+drop_former_slots(const char *list, bool was_primary)
 {
 	char detail[PGR_TASK_DETAIL_SIZE];
 	ReplicationSlot slot;
@@ -107,8 +132,10 @@ drop_former_slots(const char *list)
 		const char *name = NameStr(slot.data.name);
 		PgrSlotFate fate = pgr_slot_fate(&slot);
 
-		if (fate == PGR_SLOT_ANY || PgrSlotIsSynced(&slot) ||
-			(fate == PGR_SLOT_COPIED && strstr(list, pgr_sprintf("%c%s ", fate, name)) != NULL))
+		if (fate == PGR_SLOT_ANY || PgrSlotIsSynced(&slot) || !(was_primary || fate == PGR_SLOT_LEFT_BEHIND))
+			continue;
+		if ((fate == PGR_SLOT_COPIED || fate == PGR_SLOT_LEFT_BEHIND) &&
+			strstr(list, pgr_sprintf("%c%s ", fate, name)) != NULL)
 			continue;
 		if (pgr_slot_give_up(name, detail, sizeof(detail)))
 			ereport(LOG, (errmsg("pg_replica dropped replication slot \"%s\": it was left behind here", name)));
@@ -137,17 +164,72 @@ keep_name_taken(char *entry, bool own)
 	char detail[PGR_TASK_DETAIL_SIZE];
 	bool taken;
 
-	if (slot != NULL &&
-		(own || SlotIsPhysical(slot) || (entry[0] == PGR_SLOT_COPIED && pgr_slot_fate(slot) == PGR_SLOT_COPIED)))
+	if (slot != NULL && (own || SlotIsPhysical(slot) || (PgrSlotIsSynced(slot) && RecoveryInProgress()) ||
+						 (entry[0] == PGR_SLOT_COPIED && pgr_slot_fate(slot) == PGR_SLOT_COPIED)))
 		return true;
 	taken = (slot == NULL || pgr_slot_give_up(name, detail, sizeof(detail))) &&
 			pgr_guarded(take_name, name, detail, sizeof(detail));
 	if (MyReplicationSlot != NULL)
 		ReplicationSlotRelease();
-	ereport(WARNING, (errmsg("logical slot \"%s\" was left behind by a change of the primary", name),
-					  taken ? errhint("Its reader fails until you repair that: see pg_replica.check().")
-							: errdetail("All logical readers wait, because its name could not be kept: %s.", detail)));
+	ereport(WARNING,
+			(errmsg("logical slot \"%s\" was left behind by a change of the primary", name),
+			 taken ? errhint("Its reader fails until you repair that: see pg_replica.check().")
+				   : errdetail("Its name could not be kept, which holds up all logical readers of a primary: %s.",
+							   detail)));
 	return taken;
+}
+
+/*
+ * The first reader of a slot since the promotion cannot have got anything of this timeline.  If it asks for a position
+ * past the fork, it has WAL that was given up, and PostgreSQL would leave out what was written in its place.
+ */
+static void
+check_start_of_stream(void)
+{
+	const char *option = strstr(debug_query_string, " LOGICAL ");
+	int place = (MyReplicationSlot - ReplicationSlotCtl->replication_slots) % WATCHED_SLOTS;
+	char *entry = psprintf("%c%s", PGR_SLOT_UNCOPIED, NameStr(MyReplicationSlot->data.name));
+	TimeLineID timeline;
+	XLogRecPtr fork;
+	uint32 high, low;
+
+	(void) GetFlushRecPtr(&timeline);
+	if (resumed[place] || option == NULL || sscanf(option, " LOGICAL %X/%X", &high, &low) != 2 ||
+		pgr_history_read(timeline, &timeline, &fork) != PGR_HISTORY_REAL ||
+		MyReplicationSlot->data.confirmed_flush > fork + POSITION_SLACK ||
+		((XLogRecPtr) high << 32 | low) <= fork + POSITION_SLACK)
+	{
+		resumed[place] = true;
+		return;
+	}
+	ReplicationSlotRelease();
+	(void) keep_name_taken(entry, false);
+	ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+					errmsg("this reader resumes at %X/%X, but a failover has given up the WAL after %X/%X", high, low,
+						   LSN_FORMAT_ARGS(fork))));
+}
+
+static const PQcommMethods *original;
+
+/* START_REPLICATION has no hook.  It is answered with CopyBothResponse. */
+static int
+putmessage(char type, const char *message, size_t length)
+{
+	if (type == 'W' && MyReplicationSlot != NULL && !RecoveryInProgress())
+		check_start_of_stream();
+	return original->putmessage(type, message, length);
+}
+
+void
+pgr_logical_slots_admit_reader(void)
+{
+	static PQcommMethods watched;
+
+	pgr_opening_await_slots();
+	original = PqCommMethods;
+	watched = *original;
+	watched.putmessage = putmessage;
+	PqCommMethods = &watched;
 }
 
 void
@@ -161,32 +243,33 @@ pgr_logical_slots_tend(void)
 	if (standby && XLogRecPtrIsInvalid(GetXLogReplayRecPtr(NULL)))
 		return;
 	if (known == NULL && (known = pgr_file_read(LIST_PATH, PGR_PUBLISHED_SIZE, NULL)) == NULL)
+	{
 		known = strdup("");
+		remember(assumed);
+	}
 	if (!*pgr_slots_are_settled && pg_atomic_read_u64(&HEARD->at_ms) != 0)
 	{
 		list = pgr_facts_published(PGR_PUBLISHED_SLOTS);
-		if (strstr(known, OWN) == known)
-			drop_former_slots(list);
+		drop_former_slots(list, strstr(known, OWN) == known);
 		remember(list);
 		pfree(list);
 	}
-	if (standby)
-		return;
 	if (!*pgr_slots_are_settled)
 	{
 		bool own = strstr(known, OWN) == known;
 
 		/* A slot takes several syncs, and the failover may still need the assistant. */
-		if (known[0] != '\0' && !pgr_fence_is_open())
+		if (!standby && known[0] != '\0' && !pgr_fence_is_open())
 		{
 			pgr_assistant_turn_within(AWAIT_FENCE_MS);
 			return;
 		}
 		rest = list = pstrdup(known + (own ? strlen(OWN) : 0));
 		for (char *entry = strsep(&rest, " "); rest != NULL; entry = strsep(&rest, " "))
-			taken = keep_name_taken(entry, own) && taken;
+			if (!standby || entry[0] == PGR_SLOT_LEFT_BEHIND)
+				taken = keep_name_taken(entry, own) && taken;
 		pfree(list);
-		if (!taken)
+		if (standby || !taken)
 			return;
 	}
 	list = pgr_logical_slots_here(PGR_SLOT_ANY);

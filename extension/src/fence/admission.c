@@ -24,10 +24,10 @@
 #include "utils/syscache.h"
 
 #include "base/shared_text.h"
+#include "assistant/logical_slots.h"
 #include "fence/confirmed.h"
 #include "fence/fence.h"
 #include "fence/listed_files.h"
-#include "fence/opening.h"
 #include "fence/sync_readers.h"
 #include "state/node_table.h"
 #include "state/published_tables.h"
@@ -260,7 +260,7 @@ authentication(Port *port, int status)
 	if (am_db_walsender && !ours && !pgr_reads_are_allowed())
 		refuse_subscriber(name);
 	if (am_db_walsender && !ours)
-		pgr_opening_await_slots();
+		pgr_logical_slots_admit_reader();
 	if (physical && nodes_role && is_of_a_receiver(name))
 		end_former_senders(name);
 	if (physical && is_of_a_receiver(name))
@@ -275,6 +275,7 @@ authentication(Port *port, int status)
 void
 pgr_admission_init(void)
 {
+	pgr_logical_slots_init();
 	previous_authentication = ClientAuthentication_hook;
 	ClientAuthentication_hook = authentication;
 }

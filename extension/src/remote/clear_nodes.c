@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "assistant/logical_slots.h"
 #include "base/clock.h"
 #include "base/files.h"
 #include "peers/addresses.h"
@@ -64,11 +65,13 @@ is_over(void)
 /*
  * Logs in to the nodes that run, or with NULL to the servers of the other cluster.  A witness needs no TLS on that
  * port, and nothing says who is one.  So one server with TLS is enough.
+ * The primary is asked for its logical slots, because it may hand over to this node without a word about them.
  */
 static const char *
 try_logins(const PgrGreeting *answers)
 {
 	const char *obstacle = NULL;
+	bool has_tls = false;
 	char conninfo[PGR_CONNINFO_SIZE];
 	PgrOtherServer server;
 
@@ -82,14 +85,15 @@ try_logins(const PgrGreeting *answers)
 		else if (answers[i] != PGR_GREETING_NONE &&
 				 pgr_conninfo(conninfo, sizeof(conninfo), i, PGR_DATABASE, APPLICATION))
 			(void) pgr_query_connect(&query, conninfo);
+		has_tls = has_tls || query.outcome == PGR_OUTCOME_PRIMARY || query.outcome == PGR_OUTCOME_STANDBY;
+		if (answers != NULL && query.connection != NULL && query.outcome == PGR_OUTCOME_PRIMARY)
+			(void) pgr_query_ask(&query, PGR_LOGICAL_SLOTS_SQL("+"), pgr_logical_slots_assume, NULL);
 		pgr_query_close(&query);
 		if (query.is_unprotected)
 			obstacle = psprintf("\"%s\" offers no TLS with channel binding" STEP,
 								answers != NULL ? pgr_config.nodes[i].name : server.name);
-		else if (query.outcome == PGR_OUTCOME_PRIMARY || query.outcome == PGR_OUTCOME_STANDBY)
-			return NULL;
 	}
-	return obstacle;
+	return has_tls ? NULL : obstacle;
 }
 
 const char *

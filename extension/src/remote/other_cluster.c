@@ -11,6 +11,7 @@
 
 #include "storage/spin.h"
 
+#include "assistant/logical_slots.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "remote/conninfo.h"
@@ -277,11 +278,7 @@ ensure_slot(PgrQuery *query)
 	return pgr_query_ask(query, sql, NULL, NULL);
 }
 
-/* No logical slot is copied between sites.  The list is as in assistant/logical_slots.h. */
-static const char *const slots_sql =
-	"select coalesce(string_agg('-' || slot_name || ' ', ''), '') from pg_replication_slots "
-	"where (slot_type = 'logical' or two_phase) and not temporary and slot_name !~ '^pg_[0-9]+_sync_[0-9]+_[0-9]'";
-
+/* No logical slot is copied between sites, so all have the sign of those that are not. */
 static void
 take_slots(char *const *values, void *argument)
 {
@@ -412,7 +409,7 @@ look(PgrQuery *query, PgrOtherCluster *seen)
 	patience_ends_ms = pgr_now_ms() + ANSWER_WITHIN_MS;
 	if ((pgr_other_is_followed() && !ensure_slot(query)) || !pgr_query_ask(query, facts_sql, take_facts, seen))
 		return false;
-	if (pgr_other_is_followed() && !pgr_witness && !pgr_query_ask(query, slots_sql, take_slots, NULL))
+	if (pgr_other_is_followed() && !pgr_witness && !pgr_query_ask(query, PGR_LOGICAL_SLOTS_SQL("-"), take_slots, NULL))
 		return seen->reached = false;
 	if (here.timeline == 0 || here.system_identifier != seen->system_identifier)
 		seen->checkpointed = false;
