@@ -53,6 +53,14 @@ ProcessInterrupts(void)
 {
 }
 void
+pgr_hold_end(void)
+{
+}
+void
+pgr_hold_stream_begins(void)
+{
+}
+void
 pgr_addresses_resolve_soon(void)
 {
 }

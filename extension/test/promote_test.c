@@ -75,6 +75,10 @@ pgr_conninfo_limit_ms(void)
 	return 5000;
 }
 void
+pgr_hold_end(void)
+{
+}
+void
 pgr_replay_tend(bool gate_open, bool streams)
 {
 }
