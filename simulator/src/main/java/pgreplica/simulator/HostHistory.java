@@ -89,6 +89,7 @@ final class HostHistory {
         long lately = RETRIED_WITHIN_TIMEOUTS * world.history.timeoutMillis();
         return host.postgres.wal().branch() == source.postgres.wal().branch() && !world.isRecent(stalledMillis, lately)
                 && !world.isRecent(source.history.primaryMillis, lately) && !source.load.refusesLogins
+                && !source.load.refusesStandbys
                 && world.network.couldStream(host, source, lately);
     }
 

@@ -18,6 +18,8 @@ final class Load {
     boolean blocksLog;
     /** Other nodes cannot log in here. */
     boolean refusesLogins;
+    /** A firewall lets only the primary reach the PostgreSQL port here. */
+    boolean refusesStandbys;
     /** Nobody reaches the PostgreSQL port. */
     boolean isUnreachable;
     /** How much longer than usual the server needs to recover at its start. */

@@ -107,7 +107,8 @@ final class PlannedWork {
     }
 
     void tryLogin(Host target, boolean portOnly) {
-        boolean ok = !target.load.isUnreachable && (portOnly || !target.load.refusesLogins);
+        boolean ok = !target.load.isUnreachable && (portOnly || !target.load.refusesLogins)
+                && (host.postgres.isPrimary() || !target.load.refusesStandbys);
         int mine = ++logins;
         host.postgres.later(10, () -> {
             if (logins == mine) host.give(new Event.TaskDone(Event.Task.LOGIN, ok, ok ? "" : "login failed"));

@@ -25,6 +25,7 @@ class VerdictTest {
         Played play(SyncWish.Mode mode, long maxLagBytes) {
             return new Played(this == TWO ? 2 : this == FIVE ? 5 : 3, world -> {
                 world.network.carriesVerdicts = true;
+                world.tellsStarts = true;
                 world.sync = new SyncWish(mode, 0);
                 world.maxFailoverLagBytes = maxLagBytes;
                 world.hosts.getLast().witness = this == WITNESS;
@@ -35,7 +36,7 @@ class VerdictTest {
 
     enum Trouble {
         NONE, MAINTENANCE, FIRST_IS_DOWN, LAST_IS_DOWN, ONE_STALLS, ALL_STALL, STREAMS_ARE_CUT, STANDBYS_ARE_APART,
-        ALL_LAG, ALL_LAG_TOO_FAR;
+        STANDBYS_REFUSE_EACH_OTHER, ALL_LAG, ALL_LAG_TOO_FAR;
 
         void begin(Played it) {
             var first = it.standbys.getFirst();
@@ -52,6 +53,10 @@ class VerdictTest {
                 case STANDBYS_ARE_APART -> {
                     it.world.network.cut(first.index, last.index, true);
                     it.world.network.cut(last.index, first.index, true);
+                }
+                case STANDBYS_REFUSE_EACH_OTHER -> {
+                    it.standbys.forEach(host -> host.load.refusesStandbys = true);
+                    it.pass(60_000); // A trial login that has passed is repeated after a minute.
                 }
                 case ALL_LAG, ALL_LAG_TOO_FAR -> {
                     it.standbys.forEach(host -> host.postgres.receiver.linkBytesPerTick = 4000);

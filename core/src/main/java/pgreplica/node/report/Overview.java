@@ -56,6 +56,10 @@ final class Overview {
         boolean stalled = Quorum.stalled(turn).contains(node);
         if (isCandidate && reason(status).isEmpty() && !stalled && !obstacle.isEmpty())
             notes.add("cannot take over: " + obstacle);
+        for (var other : turn.settings.listed()) {
+            if (isCandidate && obstacle.isEmpty() && Membership.answers(turn, other.node()))
+                Logins.failure(turn, other.node(), node).ifPresent(notes::add);
+        }
         if (status.state() == State.FOLLOWING)
             Logins.obstacle(turn, node).ifPresent(why -> notes.add("if it is promoted, " + why));
         if (isCandidate && Primary.servesHere(turn)) SwitchoverTarget.slotsAtStake(turn, node).ifPresent(notes::add);
@@ -64,7 +68,9 @@ final class Overview {
         else if (isCandidate && Redundancy.exceedsLimit(turn, Redundancy.received(turn, node)))
             notes.add("it lags by more than max_failover_lag");
         for (var backlog : turn.reported.backlogs()) {
-            if (backlog.node().equals(node) && turn.now - backlog.sinceMillis() >= STALLED_AFTER_MILLIS)
+            boolean stands = backlog.node().equals(node) && turn.now - backlog.sinceMillis() >= STALLED_AFTER_MILLIS;
+            // A standby that knows what its replay waits for says so in its reason.
+            if (stands && status.reason().isEmpty())
                 notes.add("replay is paused or blocked");
         }
         var unheard = Redundancy.unheardBy(turn, node);
