@@ -86,7 +86,7 @@ pgr_check_tend(void)
 	pgr_idle_slots_tend();
 	if (due_ms == 0)
 		pgr_check_reloaded();
-	/* The core's rows have changed, or another node has reloaded.  That node needs a moment for its own check. */
+	/* The core's rows have changed, or another node has reloaded.  More changes often follow. */
 	if (settled_ms != pg_atomic_read_u64(&pgr_published[PGR_PUBLISHED_SETTLED].at_ms))
 	{
 		settled_ms = pg_atomic_read_u64(&pgr_published[PGR_PUBLISHED_SETTLED].at_ms);

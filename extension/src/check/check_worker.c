@@ -15,6 +15,7 @@
 #include "remote/other_cluster.h"
 #include "settings/settings.h"
 #include "shared_settings/shared_settings.h"
+#include "state/findings.h"
 #include "state/published_tables.h"
 
 extern PGDLLEXPORT void pgr_check_main(Datum argument);
@@ -42,21 +43,39 @@ repeat_others(PgrTableWriter *table, const PgrTable *before)
 			pgr_table_add(table, before->rows[row]);
 }
 
-/* A connection, or a problem of another node, can be mended without a reload.  So it is asked about at each turn. */
+/* That node may only have restarted, or the link to the other site was down.  So it is asked again at the next turn. */
 static bool
-must_ask_again(const PgrTable *before)
+has_failed_connection(const PgrTable *before)
 {
 	for (int row = 0; row < before->n_rows; row++)
 	{
 		const char *setting = pgr_table_value(before, row, "setting");
 
-		if ((strncmp(setting, "connection ", 11) == 0 || strncmp(setting, "check() on ", 11) == 0 ||
-			 pgr_is_other_cluster(setting)) &&
+		if ((strncmp(setting, "connection ", 11) == 0 || pgr_is_other_cluster(setting)) &&
 			strcmp(pgr_table_value(before, row, "of_the_others"), "true") == 0 &&
 			strcmp(pgr_table_value(before, row, "ok"), "false") == 0)
 			return true;
 	}
 	return false;
+}
+
+/* For the status pages of the other nodes.  The verdict on the cluster has two of the rows already. */
+static void
+name_problems(void)
+{
+	PgrTable findings;
+	char *names = "";
+
+	(void) pgr_table_find("findings", &findings);
+	for (int row = 0; row < findings.n_rows; row++)
+	{
+		char *name = pgr_table_value(&findings, row, "setting");
+
+		if (strcmp(pgr_table_value(&findings, row, "ok"), "false") == 0 && strcmp(name, "primary") != 0 &&
+			strcmp(name, "redundancy") != 0)
+			names = names[0] == '\0' ? name : psprintf("%s, %s", names, name);
+	}
+	pgr_finding_set(PGR_FINDING_PROBLEMS, names);
 }
 
 /* The assistant starts it, and says whether to ask the other nodes and look into all databases (check_turns.c). */
@@ -70,13 +89,14 @@ pgr_check_main(Datum argument)
 	pgr_session_begin(PGR_DATABASE, InvalidOid);
 	pgr_server_files_tell(DatumGetBool(argument));
 	pgr_session_transaction_begin();
-	to.only_here = pgr_table_find("findings", &before) && !DatumGetBool(argument) && !must_ask_again(&before);
+	to.only_here = pgr_table_find("findings", &before) && !DatumGetBool(argument) && !has_failed_connection(&before);
 	asked_at = to.only_here ? pgr_table_value(&before, 0, "asked_at") : psprintf("%lld000", (long long) time(NULL));
 	pgr_table_begin(&table, "findings", columns, lengthof(columns));
 	if (to.only_here)
 		repeat_others(&table, &before);
 	pgr_check_report_all(&to);
 	pgr_table_publish(&table, &pgr_published[PGR_PUBLISHED_FINDINGS]);
+	name_problems();
 	pgr_session_transaction_end();
 
 	pgr_session_transaction_begin();

@@ -121,7 +121,6 @@ report_connection(PgrReport *to, const char *name, int node)
 {
 	char encryption[32] = "";
 	char *facts = NULL;
-	char *problems;
 	PgrQuery query;
 	bool connected = pgr_check_connect(&query, node, PGR_CHECK_LIMIT_MS);
 
@@ -142,10 +141,6 @@ report_connection(PgrReport *to, const char *name, int node)
 					"Repair this connection. If that node became the primary, this one could not stream from it.");
 	if (connected && !pgr_outcome_leaves_doubt(query.outcome))
 		report_next_login(to, name, node, NULL);
-	/* Only for the status page: who calls check() asks about this node. */
-	if (to->table != NULL && facts != NULL && (problems = pgr_fact_find(facts, PGR_FACT_PROBLEMS)) != NULL)
-		pgr_check_report(to, psprintf("check() on %s", name), "", false, psprintf("it finds a problem in %s", problems),
-						 psprintf("See the status page of %s.", name));
 	return facts;
 }
 

@@ -323,6 +323,13 @@ pgr_event_replay_stopped(PgrWriter *to, PgrFailure kind, int earlier_failures, b
 }
 
 static inline void
+pgr_event_problems_found(PgrWriter *to, const char *rows)
+{
+	pgr_event_begin(to, 75);
+	pgr_put_str(to, rows);
+}
+
+static inline void
 pgr_event_zone_configured(PgrWriter *to, const char *zone)
 {
 	pgr_event_begin(to, 27);

@@ -102,6 +102,7 @@ extern void pgr_loop_tell_shortages(PgrLoop *loop);
 extern void pgr_loop_tell_handover(PgrLoop *loop);
 extern void pgr_loop_tell_other_cluster(PgrLoop *loop);
 extern void pgr_loop_tell_stream_failure(PgrLoop *loop);
+extern void pgr_loop_tell_problems(PgrLoop *loop);
 extern void pgr_loop_tell_zone(PgrLoop *loop);
 extern void pgr_loop_tell_failover_slots(PgrLoop *loop);
 extern void pgr_loop_tell_slots(PgrLoop *loop, int64 now);

@@ -87,6 +87,22 @@ pgr_loop_tell_stream_failure(PgrLoop *loop)
 	pgr_loop_step(loop);
 }
 
+void
+pgr_loop_tell_problems(PgrLoop *loop)
+{
+	static char told[PGR_FINDING_SIZE];
+	char rows[PGR_FINDING_SIZE];
+
+	if (loop->child || loop->broken)
+		return;
+	pgr_finding_get(PGR_FINDING_PROBLEMS, rows, sizeof(rows));
+	if (strcmp(rows, told) == 0)
+		return;
+	strlcpy(told, rows, sizeof(told));
+	pgr_event_problems_found(&loop->event, rows);
+	pgr_loop_step(loop);
+}
+
 /* Outer spaces do not count.  The core takes only ASCII, so other bytes are escaped, and so is a backslash. */
 void
 pgr_loop_tell_zone(PgrLoop *loop)

@@ -101,26 +101,6 @@ pgr_facts_may_be_shown(void)
 		   GetUserId() == GetAuthenticatedUserId();
 }
 
-/* Left out is what each node finds by itself: the state of the cluster, and the differences between the nodes. */
-static char *
-with_problems(char *facts)
-{
-	PgrTable findings;
-	char *names = NULL;
-
-	(void) pgr_table_find("findings", &findings);
-	for (int i = 0; i < findings.n_rows; i++)
-	{
-		char *name = pgr_table_value(&findings, i, "setting");
-
-		if (strcmp(pgr_table_value(&findings, i, "ok"), "false") == 0 &&
-			strcmp(pgr_table_value(&findings, i, "of_the_others"), "false") == 0 && strcmp(name, "primary") != 0 &&
-			strcmp(name, "redundancy") != 0)
-			names = names == NULL ? name : psprintf("%s, %s", names, name);
-	}
-	return names == NULL ? facts : psprintf("%s" PGR_FACT_PROBLEMS "\t%s\n", facts, names);
-}
-
 static const char *
 show_facts(void)
 {
@@ -129,7 +109,7 @@ show_facts(void)
 
 	if (!pgr_facts_may_be_shown())
 		return "";
-	facts = with_problems(pgr_facts_here());
+	facts = pgr_facts_here();
 	(void) pgr_table_find("removed", &removed);
 	for (int i = 0; i < removed.n_rows; i++)
 		facts = psprintf("%s" PGR_FACT_REMOVED "%s\t\n", facts, pgr_table_value(&removed, i, "node"));

@@ -22,9 +22,6 @@
 /* Begins the name of a fact about each node of the cluster, for join(). */
 #define PGR_FACT_NODE "node "
 
-/* The rows in which check() has last found a problem of this node. */
-#define PGR_FACT_PROBLEMS "problems"
-
 extern void pgr_fact_add(StringInfo to, const char *name, const char *value);
 
 /* Palloc'd; NULL: there is no such line. */

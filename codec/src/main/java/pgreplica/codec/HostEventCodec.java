@@ -75,6 +75,7 @@ public final class HostEventCodec {
             case 70 -> new Event.LogicalSlotsSeen(in.str(), in.str(), in.str());
             case 25 -> new Event.FailoverSlotsSeen(in.number());
             case 26 -> new Event.Overloaded(in.number());
+            case 75 -> new Event.ProblemsFound(in.str());
             case 27 -> new Event.ZoneConfigured(in.str());
             case 28 -> new Event.WallClockSet(in.i64());
             case 30 -> new Event.WritesSeen(Words.readLsn(in), in.bool(), in.number(), in.bool());
@@ -417,6 +418,10 @@ public final class HostEventCodec {
                 writeOther(out, cluster);
             }
             case Event.CommitsSeen() -> begin(out, 23, now);
+            case Event.ProblemsFound(var rows) -> {
+                begin(out, 75, now);
+                out.str(rows);
+            }
             case Event.ZoneConfigured(var zone) -> {
                 begin(out, 27, now);
                 out.str(zone);

@@ -158,6 +158,7 @@ final class VerbMessages {
         for (var node : verdict.silent()) words.add("s" + node + " ");
         verdict.notes().forEach((node, text) -> words.add("n" + node + " " + text));
         verdict.obstacles().forEach((node, text) -> words.add("o" + node + " " + text));
+        verdict.problems().forEach((node, text) -> words.add("p" + node + " " + text));
         return words;
     }
 
@@ -165,7 +166,7 @@ final class VerbMessages {
         return new Verdict(new Term(Words.number(word(words, 0), 10)),
                 new Verdict.Words(word(words, 1), word(words, 2), word(words, 3), word(words, 4)), word(words, 5),
                 new TreeSet<>(field(words, "m").keySet()), new TreeSet<>(field(words, "s").keySet()), field(words, "n"),
-                field(words, "o"));
+                field(words, "o"), field(words, "p"));
     }
 
     private static SortedMap<NodeId, String> field(List<String> words, String letter) {

@@ -21,6 +21,7 @@ final class Goldens200 {
         return List.of(message("logical-slots", new LogicalSlots("+orders -audit ")), message("verdict",
                 new Verdict(new Term(7), new Verdict.Words("a headline", "an outlook", "a loss", "advice"), "a risk",
                         new TreeSet<>(List.of(n2, n3)), new TreeSet<>(List.of(n3)),
-                        new TreeMap<>(Map.of(n2, "a note", n3, "")), new TreeMap<>(Map.of(n2, "an obstacle")))));
+                        new TreeMap<>(Map.of(n2, "a note", n3, "")), new TreeMap<>(Map.of(n2, "an obstacle")),
+                        new TreeMap<>(Map.of(n3, "a row")))));
     }
 }

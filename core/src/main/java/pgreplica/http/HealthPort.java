@@ -1,5 +1,7 @@
 package pgreplica.http;
 
+import java.util.List;
+
 /**
  * The answers of the health port. It runs in that port's worker, and remembers nothing from one request to the next.
  *
@@ -66,7 +68,7 @@ public record HealthPort(Verdict verdict, Verdict readable, Facts facts, Page pa
     /** All that the page shows, in one answer, so that its parts fit together. */
     private String overview() {
         var status = redacted("status");
-        var problems = problems(redacted("findings"));
+        var problems = problems(List.of(redacted("findings"), redacted("others")));
         var json = new Json().raw("{\"at\": ").text(Numbers.moment(facts.nowMillis()));
         json.raw(", \"version\": ").text(facts.names().version());
         json.raw(", \"server_version\": ").text(facts.names().serverVersion());
@@ -116,15 +118,17 @@ public record HealthPort(Verdict verdict, Verdict readable, Facts facts, Page pa
     }
 
     /** The problems that check() has found, without their values: strangers must not see paths and options. */
-    private static String problems(Table findings) {
+    private static String problems(List<Table> tables) {
         var json = new Json().raw("[");
         var separator = "";
-        for (var row : findings.rows()) {
-            if (findings.is(row, "ok")) continue;
-            json.raw(separator).raw("{\"setting\": ").text(findings.value(row, "setting"));
-            json.raw(", \"problem\": ").text(findings.value(row, "problem"));
-            json.raw(", \"fix\": ").text(findings.value(row, "fix")).raw("}");
-            separator = ",\n ";
+        for (var findings : tables) {
+            for (var row : findings.rows()) {
+                if (findings.is(row, "ok")) continue;
+                json.raw(separator).raw("{\"setting\": ").text(findings.value(row, "setting"));
+                json.raw(", \"problem\": ").text(findings.value(row, "problem"));
+                json.raw(", \"fix\": ").text(findings.value(row, "fix")).raw("}");
+                separator = ",\n ";
+            }
         }
         return json.raw("]").toString();
     }

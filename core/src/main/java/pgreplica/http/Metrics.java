@@ -134,7 +134,6 @@ final class Metrics {
         var problems = new ArrayList<String>();
         for (var row : findings.rows()) {
             var name = findings.value(row, "setting");
-            if (name.startsWith("check() on ")) continue; // That node has metrics of its own.
             if (!names.contains(name)) names.add(name);
             if (!findings.is(row, "ok")) problems.add(name);
         }

@@ -211,7 +211,8 @@ class HealthPortTest {
         tables.put("verdict", table("headline|outlook|loss|advice", "n1 is the primary|n2 can take over.|None.|"));
         assertThat(get("/overview")).contains("{\"healthy\": true, \"headline\": \"n1 is the primary\", "
                 + "\"outlook\": \"n2 can take over.\", \"loss\": \"None.\", \"advice\": \"\"}");
-        tables.put("findings", table("setting|ok|asked_at", "check() on n2|false|1699999580042"));
+        tables.put("findings", table("setting|ok|asked_at", "replay|true|1699999580042"));
+        tables.put("others", table("setting|problem|fix", "check() on n2|it finds a problem in disk|See there."));
         assertThat(get("/overview")).contains("\"others_age_ms\": 420000",
                 "{\"healthy\": false, \"headline\": \"n1 is the primary, but check() finds a problem\"");
         assertThat(get("/metrics")).contains("\npg_replica_problems 0\n").doesNotContain("check() on n2");

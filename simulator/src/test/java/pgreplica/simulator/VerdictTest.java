@@ -8,6 +8,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
+import pgreplica.node.message.Event;
 import pgreplica.node.message.PeerMessage.Verdict.Words;
 import pgreplica.node.message.SyncWish;
 import pgreplica.node.report.Publisher;
@@ -157,6 +158,36 @@ class VerdictTest {
         var said = saidBy(it.standbys.getFirst());
         assertThat(said.headline()).contains("no majority", "maintenance mode");
         assertThat(said.outlook()).contains("no majority", "resume()");
+    }
+
+    @Test
+    void whatCheckFindsOnAWitnessReachesEachNodeAndLeavesIt() {
+        var it = Layout.WITNESS.play(SyncWish.Mode.AUTO, -1);
+        var witness = it.world.hosts.getLast();
+        witness.give(new Event.ProblemsFound("disk of state_dir"));
+        it.pass(LASTS_MILLIS);
+        for (var host : it.world.hosts) {
+            assertThat(problemsOfOthersOn(host)).as("on " + host.id).isEqualTo(host == witness ? List.of()
+                    : List.of("check() on " + witness.id + ": it finds a problem in disk of state_dir"));
+        }
+        witness.give(new Event.ProblemsFound(""));
+        it.pass(LASTS_MILLIS);
+        for (var host : it.world.hosts) assertThat(problemsOfOthersOn(host)).isEmpty();
+    }
+
+    @Test
+    void whatANodeFindsItselfIsNotRepeatedForTheOthers() {
+        var it = Layout.THREE.play(SyncWish.Mode.AUTO, -1);
+        it.primary.give(new Event.ProblemsFound("lock_timeout"));
+        it.standbys.getFirst().give(new Event.ProblemsFound("lock_timeout"));
+        it.pass(LASTS_MILLIS);
+        assertThat(problemsOfOthersOn(it.primary)).isEmpty();
+        assertThat(problemsOfOthersOn(it.standbys.getLast())).hasSize(2);
+    }
+
+    private static List<String> problemsOfOthersOn(Host host) {
+        return Publisher.problemsOfOthers(new Turn(host.state().orElseThrow(), host.clock.now())).rows().stream()
+                .map(row -> row.get(0) + ": " + row.get(1)).toList();
     }
 
     private static Words saidBy(Host host) {

@@ -92,6 +92,15 @@ class VerdictPagesTest {
             assertThat(primary.sql("select value from pg_replica.check() where setting = 'pg_replica.zone'").single())
                     .contains("Zürich-A: n1", "東京: n2", "1.10: n3");
 
+            append(witness, "shared_preload_libraries", "pg_replica, nowhere");
+            witness.signalPostmaster("HUP");
+            for (var node : List.of(primary, standby)) {
+                pages.open(node);
+                pages.await(TWO_MINUTES, "check() on n3 it finds a problem in next start");
+            }
+            append(witness, "shared_preload_libraries", "pg_replica");
+            witness.signalPostmaster("HUP");
+
             primary.sql("select pg_replica.pause()");
             pages.awaitAgreed(all, "but maintenance mode is on", "until you call pg_replica.resume()");
             primary.sql("select pg_replica.resume()");
@@ -106,6 +115,26 @@ class VerdictPagesTest {
             Files.createFile(goOn);
             standby.awaitStreaming(LIMIT);
             pages.awaitAgreed(all, standby + " can take over.", NO_LOSS);
+        }
+    }
+
+    /** Neither the slot nor its end comes with a reload, and only the primary knows of it. */
+    @Test
+    @Tag("long")
+    @Guards(P11)
+    void aSlotThatForbidsASwitchoverReachesEachPageAndLeavesIt() {
+        try (var cluster = Cluster.of(3).set("wal_level", "logical").create(); var pages = new Pages(cluster)) {
+            cluster.startAll();
+            var primary = cluster.awaitWhole().awaitPrimary();
+            primary.sql(EXTENSION);
+            primary.sql("select pg_create_logical_replication_slot('reader', 'pgoutput')");
+            pages.open(primary);
+            pages.await(TWO_MINUTES, "switchover() and restart() refuse");
+            pages.awaitAgreed(cluster.nodes(), "but check() finds a problem", "logical slots", " can take over.");
+
+            primary.sql("select pg_drop_replication_slot('reader')");
+            pages.await(TWO_MINUTES, primary + " is the primary\n");
+            pages.awaitAgreed(cluster.nodes(), primary + " is the primary\n");
         }
     }
 

@@ -108,9 +108,12 @@ public sealed interface PeerMessage {
      * @param silent    the nodes that do not answer the sender
      * @param notes     for each node, what is wrong with it beyond its own reason
      * @param obstacles for each node that answers, why a switchover to it is not possible
+     * @param problems  the rows in which {@code check()} finds a problem, for each node that has told the sender of
+     *                  some
      */
     record Verdict(Term term, Words words, String risk, SortedSet<NodeId> missing, SortedSet<NodeId> silent,
-            SortedMap<NodeId, String> notes, SortedMap<NodeId, String> obstacles) implements PeerMessage {
+            SortedMap<NodeId, String> notes, SortedMap<NodeId, String> obstacles,
+            SortedMap<NodeId, String> problems) implements PeerMessage {
         /**
          * @param outlook what happens if the primary fails; empty if there is none
          * @param loss    whether that can lose a commit

@@ -53,6 +53,11 @@ public final class Publisher {
         publishNow(turn);
     }
 
+    public static void found(Turn turn, String problems) {
+        turn.reported = turn.reported.withVerdict(turn.self(), Verdicts.own(turn, problems), 0);
+        publishNow(turn);
+    }
+
     /** Another node has reloaded. When the settled tables are published, the host asks the other nodes again. */
     public static void renewChecks(Turn turn) {
         turn.reported = turn.reported.withSettled(Optional.empty());
@@ -78,7 +83,8 @@ public final class Publisher {
         var own = Verdicts.own(turn);
         if (!own.equals(turn.reported.verdicts().get(turn.self())))
             turn.reported = turn.reported.withVerdict(turn.self(), own, 0);
-        turn.act(new Action.Publish(Action.Page.MOVING, List.of(status(turn), verdict(turn), members(turn))));
+        turn.act(new Action.Publish(Action.Page.MOVING,
+                List.of(status(turn), verdict(turn), problemsOfOthers(turn), members(turn))));
         turn.act(new Action.PrimaryIsAt(
                 Primary.node(turn).map(node -> OwnStatus.of(turn, node).flushed()).orElse(Lsn.ZERO)));
     }
@@ -126,6 +132,17 @@ public final class Publisher {
         var words = Verdicts.shown(turn).words();
         return new Action.Table("verdict", List.of("headline", "outlook", "loss", "advice"),
                 List.of(List.of(words.headline(), words.outlook(), words.loss(), words.advice())));
+    }
+
+    /** Each node finds a difference between the nodes, and its page need not repeat that for the others. */
+    public static Action.Table problemsOfOthers(Turn turn) {
+        var rows = new ArrayList<List<String>>();
+        Verdicts.shown(turn).problems().forEach((node, names) -> {
+            if (!node.equals(turn.self()) && !names.equals(Verdicts.problems(turn, turn.self())))
+                rows.add(List.of("check() on " + node, "it finds a problem in " + names,
+                        "See the status page of " + node + "."));
+        });
+        return new Action.Table("others", List.of("setting", "problem", "fix"), List.copyOf(rows));
     }
 
     public static Action.Table members(Turn turn) {

@@ -39,7 +39,20 @@ final class Verdicts {
         return told != null ? told : own(turn);
     }
 
+    /** The rows in which {@code check()} finds a problem on a node, as that node has last told this one. */
+    static String problems(Turn turn, NodeId node) {
+        var told = turn.reported.verdicts().get(node);
+        boolean isCurrent = told != null && (node.equals(turn.self()) || told.term().equals(turn.term()));
+        return isCurrent ? told.problems().getOrDefault(node, "") : "";
+    }
+
     static Verdict own(Turn turn) {
+        return own(turn, problems(turn, turn.self()));
+    }
+
+    static Verdict own(Turn turn, String problemsHere) {
+        var problems = new TreeMap<NodeId, String>();
+        if (!problemsHere.isEmpty()) problems.put(turn.self(), problemsHere);
         var silent = new TreeSet<NodeId>();
         var noted = new TreeSet<NodeId>();
         var notes = new TreeMap<NodeId, String>();
@@ -52,6 +65,7 @@ final class Verdicts {
                 notes.put(node, turn.self() + " does not reach it");
                 continue;
             }
+            if (!node.equals(turn.self()) && !problems(turn, node).isEmpty()) problems.put(node, problems(turn, node));
             obstacles.put(node, Overview.obstacle(turn, node));
             var its = Overview.notes(turn, node, obstacles.get(node));
             if (!its.isEmpty() || !Overview.reason(OwnStatus.of(turn, node)).isEmpty()) noted.add(node);
@@ -60,8 +74,7 @@ final class Verdicts {
         }
         var words = isShared(turn) ? words(turn, redundancy, silent, noted) : withoutPrimary(turn);
         return new Verdict(turn.term(), words, redundancy.risk(), FrozenSet.of(redundancy.missing()),
-                FrozenSet.of(silent),
-                FrozenMap.of(notes), FrozenMap.of(obstacles));
+                FrozenSet.of(silent), FrozenMap.of(notes), FrozenMap.of(obstacles), FrozenMap.of(problems));
     }
 
     private static Verdict.Words words(Turn turn, Redundancy redundancy, SortedSet<NodeId> silent,
