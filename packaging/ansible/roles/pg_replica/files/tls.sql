@@ -30,13 +30,15 @@ changed AS (
         AND name NOT IN (SELECT string_to_table(setting, ' ') FROM files WHERE files.name = 'pg_replica_shared.names')
     UNION ALL
     SELECT 'ssl', 'on' FROM demand WHERE is_required AND NOT current_setting('ssl')::boolean)
-SELECT is_required, is_required OR current_setting('ssl')::boolean AS has_certificate,
+-- A node for which no file names a certificate makes its own.
+SELECT is_required, is_required OR current_setting('ssl')::boolean AND certificate <> 'server.crt' AS has_certificate,
     ARRAY(SELECT name FROM changed
         UNION ALL SELECT 'the content of ' || certificate
         WHERE CASE WHEN certificate = current_setting('ssl_cert_file')
             THEN (pg_stat_file(certificate, true)).change > pg_conf_load_time() END) AS changes,
     -- Until the library is loaded, ALTER SYSTEM takes its settings only in a session that has set them.
-    ARRAY(SELECT format('SET %%I = ''''', name) FROM changed WHERE name NOT IN (SELECT name FROM pg_settings))
+    ARRAY(SELECT format('SET %%I = ''''', name) FROM changed
+            WHERE name ~ '^pg_replica' AND 'pg_replica.nodes' NOT IN (SELECT name FROM pg_settings))
         || ARRAY(SELECT format('ALTER SYSTEM SET %%I = %%s', name, coalesce(quote_literal(value), 'DEFAULT'))
             FROM changed) AS statements,
     -- The arguments of check-certificate.

@@ -22,6 +22,8 @@ import pgreplica.harness.run.Exec;
 @Tag("long")
 @Timeout(1800)
 class AnsibleTest extends OnAnsibleHosts {
+    private static final String RAFT_TLS = "pg_replica.raft_tls: ";
+
     @Test
     @Guards(P11)
     void aClusterIsCreatedExtendedAndUpdatedUnderWrites() throws IOException {
@@ -51,6 +53,11 @@ class AnsibleTest extends OnAnsibleHosts {
     void twoServersAndAWitnessAreCreatedAndUpgraded() throws IOException {
         var former = System.getenv("PGREPLICA_FORMER");
         if (former != null) offerVersion(1, former);
+        for (var host : machines.subList(0, 2)) {
+            makeDebiansCertificate(host);
+            asRoot(host, "pg_dropcluster --stop 15 main");
+            asDistributionsLeaveIt(host);
+        }
         edit("    db3:\n", printedYaml(1) + "      pg_replica_node_settings: {pg_replica.zone: office}\n");
         addSetting("pg_replica.election_timeout: 3s");
         append(machines.getFirst(), "pg_hba.conf", List.of("host all reports all scram-sha-256"));
@@ -62,6 +69,8 @@ class AnsibleTest extends OnAnsibleHosts {
         asPostgres(machines.getFirst(), "sed -i /reports/d /etc/postgresql/15/main/pg_hba.conf");
         edit("pg_replica_hba:\n", "pg_replica_hba:\n      - host all reports all scram-sha-256\n");
         offerVersion(2, "");
+        if (former != null) theUpgradeStopsWithoutEncryption();
+        addSetting(RAFT_TLS + "\"on\"");
         var output = succeeds(playbook);
 
         assertThat(output.contains("The witness db3 keeps the extension")).isEqualTo(former != null);
@@ -74,7 +83,9 @@ class AnsibleTest extends OnAnsibleHosts {
         awaitMode(machines.get(1), "quorum_available");
 
         edit("  vars:\n", "  vars:\n    pg_replica_sync_mode: off\n");
+        edit(RAFT_TLS + "\"on\"", RAFT_TLS + "null");
         succeeds(playbook);
+        assertThat(onAll("select count(*) from pg_file_settings where name ~ 'raft_tls'")).containsOnly("0");
         assertThat(sql(machines.get(1), "select sync_mode from pg_replica.status()")).isEqualTo("off");
         anotherRunChangesNothing();
     }
@@ -103,6 +114,12 @@ class AnsibleTest extends OnAnsibleHosts {
     }
 
     /** Commits wait for a standby, in this mode. */
+    private void theUpgradeStopsWithoutEncryption() throws IOException {
+        var before = startTimes();
+        assertThat(fails(playbook)).contains("runs without encryption; encrypt first");
+        assertThat(startTimes()).isEqualTo(before);
+    }
+
     private void awaitMode(Machine node, String mode) {
         Await.condition("the mode is " + mode, LIMIT,
                 () -> sql(node, "select sync_mode, left(sync_state, 5) from pg_replica.status()")
