@@ -67,7 +67,8 @@ class HttpTest {
     /** Each test leaves the cluster whole, with whatever primary. */
     @BeforeAll
     void start() {
-        cluster = Cluster.of(3).syncMode("quorum").create();
+        // One alert is about a row that check() only has with an archive.
+        cluster = Cluster.of(3).syncMode("quorum").set("archive_mode", "on").set("archive_command", "true").create();
         ports = Ports.reserve(4, cluster.blueprint().home());
         for (var node : cluster.nodes()) node.reconfigure(Map.of("pg_replica.http_listen", "127.0.0.1:" + port(node)));
         cluster.startAll();
