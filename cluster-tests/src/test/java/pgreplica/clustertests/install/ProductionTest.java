@@ -318,6 +318,9 @@ class ProductionTest extends OnMachines {
             assertThat(awaitOutput(node, "psql -XAt -d app -c 'table quiet'")).isEqualTo("7");
             assertThat(sql(node, "show pg_replica.zone")).endsWith(node.name());
         }
+        var load = Recipe.blocksIn(PAGE, "2. Restrict access").get(3).getFirst();
+        for (var node : nodes()) asRoot(node, load);
+        assertThat(fromOutside()).as("restored").doesNotContain("is open").contains("no pg_hba.conf entry");
         assertThat(asPostgres(client, Readme.installation().connect())).endsWith("INSERT 0 1");
         awaitOutput(db1, "crontab -l | tail -n 1 | cut -d' ' -f6- | sh");
         assertThat(asPostgres(db1, "find " + BACKUP_MARK + " -mmin -1")).isNotEmpty();
