@@ -140,8 +140,8 @@ refuse_beside_clear_nodes(void)
 void
 _PG_init(void)
 {
-	/* The image's init scripts run before their server is a node. */
-	if (!process_shared_preload_libraries_in_progress && strcmp(session_preload_libraries_string, "pg_replica") == 0)
+	/* The image's init scripts run before their server is a node, which may preload the library all the same. */
+	if (strcmp(session_preload_libraries_string, "pg_replica") == 0)
 		pgr_unlogged_init();
 	/* LOAD, or the SQL functions: they find no shared memory and say so */
 	if (!process_shared_preload_libraries_in_progress)

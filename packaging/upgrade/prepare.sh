@@ -18,15 +18,13 @@ look_at_cluster() {
     refuse_any "select gid from pg_prepared_xacts" "prepared transactions cannot be upgraded: %. End them first"
 }
 
-# The first start of the new version resets them, as every start of a node does.
-look_at_unlogged_data() {
+# The first start of the new version resets them, as every start of a node does. Empty ones can get rows until then.
+look_at_unlogged() {
     local database found=''
     while IFS= read -rd '' database; do
-        found+=$(PGDATABASE=$database ask "select ' ' || string_agg(oid::regclass::text, ', ') || ' in '
-            || current_database() || '.' from pg_class where case when relpersistence <> 'u'
-            or current_setting('pg_replica.allow_unlogged', true) = 'on' then false
-            when relkind = 'S' then pg_sequence_last_value(oid) is not null
-            else relkind = 'r' and pg_relation_size(oid) > 0 end")
+        found+=$(PGDATABASE=$database ask "select ' ' || string_agg(oid::regclass::text, ', ' order by relname)
+            || ' in ' || current_database() || '.' from pg_class where relpersistence = 'u' and relkind in ('r', 'S')
+            and current_setting('pg_replica.allow_unlogged', true) is distinct from 'on'")
     done < <(sql -0 -c 'select datname from pg_database where datallowconn')
     [ -z "$found" ] || refuse "the upgrade would empty or reset these unlogged tables and sequences:$found" \
         "Make them logged: see \"Unlogged tables\" in differences.md. Or turn pg_replica.allow_unlogged on"
@@ -296,7 +294,7 @@ prepare() {
     copy_configuration
     if [ "$(ask 'select pg_is_in_recovery()')" = f ]; then
         look_at_cluster
-        look_at_unlogged_data
+        look_at_unlogged
         pg_upgrade --check -p "$PGPORT" -P 50433
         ask "select 'the physical slot ' || slot_name || ' is not kept; its reader needs a new base backup'
             from pg_replication_slots where slot_name !~ '^pg_replica_' and not temporary"

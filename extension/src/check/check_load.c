@@ -21,7 +21,6 @@
 #include "pgstat.h"
 #include "replication/slot.h"
 #include "replication/walsender_private.h"
-#include "storage/bufmgr.h"
 #include "storage/fd.h"
 #include "storage/lwlock.h"
 #include "storage/proc.h"
@@ -97,58 +96,35 @@ report_waiting_commits(PgrReport *to)
 						  "CALL pg_replica.set('pg_replica.sync_mode', 'quorum_available').");
 }
 
-/*
- * Whether a reset to this init fork would lose something.  That of a table is empty.  That of a sequence is its one
- * page as it was made, and an index in use has more pages than its own.
- */
-static bool
-differs_from_init_fork(const char *init_fork)
-{
-	size_t fresh_size = 0;
-	size_t size = BLCKSZ + 1; /* stays if the file is larger */
-	char *fresh = pgr_file_read(init_fork, BLCKSZ, &fresh_size);
-	char *now = pgr_file_read(pnstrdup(init_fork, strlen(init_fork) - strlen("_init")), BLCKSZ, &size);
-	bool differs = fresh != NULL && fresh_size == 0 && size > 0;
-
-	if (fresh_size == BLCKSZ && size == BLCKSZ)
-		differs = memcmp(now + SizeOfPageHeaderData, fresh + SizeOfPageHeaderData, BLCKSZ - SizeOfPageHeaderData) != 0;
-	free(now);
-	free(fresh);
-	return differs;
-}
-
 /* Only unlogged relations have an init fork. */
 static bool
-has_unlogged_in(const char *directory, bool with_data)
+has_unlogged_in(const char *directory)
 {
 	pgr_file_foreach (entry, directory, NULL)
-		if (fnmatch("?*_init", entry.name, 0) == 0 && (!with_data || differs_from_init_fork(entry.path)))
+		if (fnmatch("?*_init", entry.name, 0) == 0)
 			return true;
 	return false;
 }
 
 static bool
-has_unlogged(Oid database, bool with_data)
+has_unlogged(Oid database)
 {
-	/* The state of a sequence may be in memory only. */
-	if (with_data && has_unlogged(database, false))
-		FlushDatabaseBuffers(database);
 	pgr_file_foreach (link, "pg_tblspc", NULL)
-		if (has_unlogged_in(psprintf("%s/%s/%u", link.path, TABLESPACE_VERSION_DIRECTORY, database), with_data))
+		if (has_unlogged_in(psprintf("%s/%s/%u", link.path, TABLESPACE_VERSION_DIRECTORY, database)))
 			return true;
-	return has_unlogged_in(psprintf("base/%u", database), with_data);
+	return has_unlogged_in(psprintf("base/%u", database));
 }
 
 /* The names of the databases that have unlogged relations.  A session reads one catalog only, so the files tell. */
 static char *
-databases_with_unlogged(bool with_data)
+databases_with_unlogged(void)
 {
 	char *names = "";
 
 	pgr_file_foreach (entry, "base", NULL)
 	{
 		Oid database = atooid(entry.name);
-		char *name = database != InvalidOid && has_unlogged(database, with_data) ? get_database_name(database) : NULL;
+		char *name = database != InvalidOid && has_unlogged(database) ? get_database_name(database) : NULL;
 
 		if (name != NULL)
 			names = psprintf("%s%s%s", names, names[0] == '\0' ? "" : ", ", name);
@@ -158,21 +134,22 @@ databases_with_unlogged(bool with_data)
 
 #define MAKE_LOGGED "Make them logged: see \"Unlogged tables\" in differences.md."
 
+/* Empty ones too: they can get rows before the restart, and would stay unlogged after it. */
 void
-pgr_check_refuse_unlogged_data(void)
+pgr_check_refuse_unlogged(void)
 {
-	char *found = pgr_settings_allow_unlogged() ? "" : databases_with_unlogged(true);
+	char *found = pgr_settings_allow_unlogged() ? "" : databases_with_unlogged();
 
 	if (found[0] != '\0')
-		REFUSE(errmsg("the restart as a node would empty unlogged tables, or reset unlogged sequences"),
-			   errdetail("These databases have such data: %s.", found),
+		REFUSE(errmsg("each start as a node would empty unlogged tables, or reset unlogged sequences"),
+			   errdetail("These databases have some: %s.", found),
 			   errhint(MAKE_LOGGED " If their data may be lost at each restart, turn pg_replica.allow_unlogged on."));
 }
 
 void
 pgr_check_warn_of_unlogged_tables(void)
 {
-	char *found = databases_with_unlogged(false);
+	char *found = databases_with_unlogged();
 
 	if (found[0] != '\0')
 		ereport(WARNING, (errmsg("a restart of the primary empties the unlogged tables"),
@@ -183,7 +160,7 @@ pgr_check_warn_of_unlogged_tables(void)
 static void
 report_unlogged(PgrReport *to)
 {
-	char *found = databases_with_unlogged(false);
+	char *found = databases_with_unlogged();
 
 	pgr_check_judge(
 		to, "unlogged tables", found[0] == '\0' ? "none" : psprintf("in the databases: %s", found),

@@ -144,7 +144,7 @@ pgr_migration_prepare(PgrInstallation *it, bool founds)
 			   errhint("Keep it outside the cluster, or remove recovery_min_apply_delay from %s and reload.",
 					   pgr_setting_source("recovery_min_apply_delay")));
 	if (founds)
-		pgr_check_refuse_unlogged_data();
+		pgr_check_refuse_unlogged();
 	else
 		warn_of_own_archiving();
 	if (founds && names != NULL)

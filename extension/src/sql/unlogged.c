@@ -117,7 +117,7 @@ explain_error(ErrorData *error)
 		 strstr(id, "may reference only permanent tables") != NULL ||
 		 strstr(id, "to logged because it references unlogged table") != NULL) &&
 		!pgr_settings_allow_unlogged())
-		error->detail = pstrdup(WHY);
+		error->detail = pstrdup("If the table was declared UNLOGGED: " WHY);
 	if (previous_emit_log != NULL)
 		previous_emit_log(error);
 }
@@ -125,6 +125,8 @@ explain_error(ErrorData *error)
 void
 pgr_unlogged_init(void)
 {
+	if (previous_process_utility != NULL)
+		return;
 	previous_process_utility = ProcessUtility_hook != NULL ? ProcessUtility_hook : standard_ProcessUtility;
 	ProcessUtility_hook = process_utility;
 	previous_emit_log = emit_log_hook;

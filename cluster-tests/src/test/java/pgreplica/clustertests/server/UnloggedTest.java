@@ -106,20 +106,22 @@ class UnloggedTest {
 
     @Test
     @Guards(P8)
-    void foundRefusesUnloggedData() {
+    void foundRefusesUnloggedRelations() {
         try (var cluster = JoinTest.ordinaryServers(3)) {
             var server = cluster.nodes().getFirst().start().awaitAccepting(Cluster.PRIMARY_LIMIT);
             var found = "select pg_replica.found('" + JoinTest.listOf(cluster.nodes()) + "')";
             server.sql("create extension pg_replica");
             server.sql("create database shop");
-            server.sql("shop", "create unlogged table t (i serial primary key, t text unique, p point);"
-                    + " create index on t using gist (p); create index on t using hash (i)");
-            assertThat(said(server, found)).contains("WARNING", "keeps its data");
-            for (var use : List.of("insert into t values (1)", "truncate t; select nextval('t_i_seq')")) {
+            // An empty table would lose the rows that it gets later.
+            for (var use : List.of("create unlogged sequence s; select nextval('s')",
+                    "drop sequence s; create unlogged table t (i int)", "insert into t values (1)")) {
                 server.sql("shop", use);
-                assertThat(said(server, found)).as(use).containsSubsequence("ERROR", "data: shop.", SETTING);
+                assertThat(said(server, found)).as(use).containsSubsequence("ERROR", "some: shop.", SETTING);
             }
             server.sql("alter database postgres " + ALLOW);
+            assertThat(said(server, found)).contains("empties the unlogged tables", "keeps its data");
+            server.sql("alter database postgres reset all");
+            server.sql("shop", "alter table t set logged");
             assertThat(said(server, found)).contains("keeps its data");
         }
     }
