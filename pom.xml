@@ -28,15 +28,15 @@
     <!-- Short runs: they end before the better compiler has paid off. -->
     <tests.jvm>-XX:+UseSerialGC -XX:TieredStopAtLevel=1</tests.jvm>
     <tests.reports>${project.build.directory}/surefire-reports</tests.reports>
-    <teavm.version>0.15.0</teavm.version>
-    <junit.version>5.14.4</junit.version>
+    <teavm.version>0.16.0</teavm.version>
+    <junit.version>6.1.3</junit.version>
     <assertj.version>3.27.7</assertj.version>
-    <jqwik.version>1.9.3</jqwik.version>
-    <archunit.version>1.4.1</archunit.version>
+    <jqwik.version>1.10.1</jqwik.version>
+    <archunit.version>1.5.1</archunit.version>
     <picocli.version>4.7.7</picocli.version>
-    <pgjdbc.version>42.7.13</pgjdbc.version>
+    <pgjdbc.version>42.7.15</pgjdbc.version>
     <gson.version>2.15.0</gson.version>
-    <scram.version>3.2</scram.version>
+    <scram.version>3.4</scram.version>
   </properties>
 
   <dependencyManagement>
@@ -128,6 +128,31 @@
     <plugins>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <version>3.8.0</version>
+        <inherited>false</inherited>
+        <executions>
+          <execution>
+            <goals>
+              <goal>enforce</goal>
+            </goals>
+            <configuration>
+              <rules>
+                <requireJavaVersion>
+                  <version>[25,)</version>
+                  <message>This needs JDK 25. Run ./dev build or ./dev test, which find or install it.</message>
+                </requireJavaVersion>
+                <requireMavenVersion>
+                  <version>[3.10,)</version>
+                  <message>This needs Maven 3.10. Run ./dev build or ./dev test, which find or fetch it.</message>
+                </requireMavenVersion>
+              </rules>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-compiler-plugin</artifactId>
       </plugin>
       <plugin>
@@ -150,7 +175,7 @@
         <plugin>
           <groupId>org.apache.maven.plugins</groupId>
           <artifactId>maven-compiler-plugin</artifactId>
-          <version>3.15.0</version>
+          <version>3.16.0</version>
           <configuration>
             <showWarnings>true</showWarnings>
             <proc>none</proc>
@@ -163,17 +188,17 @@
         <plugin>
           <groupId>org.apache.maven.plugins</groupId>
           <artifactId>maven-jar-plugin</artifactId>
-          <version>3.5.0</version>
+          <version>3.5.1</version>
         </plugin>
         <plugin>
           <groupId>org.apache.maven.plugins</groupId>
           <artifactId>maven-dependency-plugin</artifactId>
-          <version>3.9.0</version>
+          <version>3.11.0</version>
         </plugin>
         <plugin>
           <groupId>org.apache.maven.plugins</groupId>
           <artifactId>maven-surefire-plugin</artifactId>
-          <version>3.5.5</version>
+          <version>3.7.0</version>
           <configuration>
             <argLine>${tests.jvm}</argLine>
             <reportsDirectory>${tests.reports}</reportsDirectory>
@@ -189,7 +214,7 @@
         <plugin>
           <groupId>com.diffplug.spotless</groupId>
           <artifactId>spotless-maven-plugin</artifactId>
-          <version>3.11.0</version>
+          <version>3.12.0</version>
           <configuration>
             <lineEndings>UNIX</lineEndings>
             <upToDateChecking>
@@ -227,37 +252,6 @@
       <properties>
         <maven.compiler.failOnWarning>true</maven.compiler.failOnWarning>
       </properties>
-    </profile>
-    <!-- Says what to do, where the compiler would only say "release version 25 not supported". -->
-    <profile>
-      <id>older-jdk</id>
-      <activation>
-        <jdk>(,25)</jdk>
-      </activation>
-      <build>
-        <plugins>
-          <plugin>
-            <groupId>org.apache.maven.plugins</groupId>
-            <artifactId>maven-enforcer-plugin</artifactId>
-            <version>3.5.0</version>
-            <executions>
-              <execution>
-                <goals>
-                  <goal>enforce</goal>
-                </goals>
-                <configuration>
-                  <rules>
-                    <requireJavaVersion>
-                      <version>[25,)</version>
-                      <message>This needs JDK 25. Run ./dev build or ./dev test, which find or install it.</message>
-                    </requireJavaVersion>
-                  </rules>
-                </configuration>
-              </execution>
-            </executions>
-          </plugin>
-        </plugins>
-      </build>
     </profile>
   </profiles>
 </project>

@@ -20,7 +20,7 @@
     <dependency>
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-starter-jdbc</artifactId>
-      <version>3.5.6</version>
+      <version>4.2.1</version>
     </dependency>
     <dependency>
       <groupId>pgreplica</groupId>

@@ -3,7 +3,7 @@
 
 # A copy of the package with its dependencies, so that the sources have no node_modules. $1: its directory.
 fetch_node_package() {
-    command -v npm >/dev/null && node -e 'process.exit(process.features.require_module ? 0 : 1)' || return 1
+    command -v npm >/dev/null && node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)' || return 1
     mkdir -p "$1"
     find "$1" -mindepth 1 -maxdepth 1 ! -name node_modules -exec rm -rf {} +
     tar -C clients/node --exclude=node_modules -cf - . | tar -C "$1" -xf -
@@ -49,7 +49,7 @@ former_clients() {
     local former=$BUILD/former/$FORMER_RELEASE work=$BUILD/former-clients libraries
     [ -d "$former/build" ] || die "former-clients needs the last release: run ./dev former-releases"
     build
-    fetch_node_package "$BUILD/former-clients-node" || die "former-clients needs Node.js 20.19 or later"
+    fetch_node_package "$BUILD/former-clients-node" || die "former-clients needs Node.js 26"
     tools/servers "$SERVERS" drivers
     rm -rf "$work" && cp -a "$former" "$work"
     cp -a "$BUILD/former-clients-node/node_modules" "$work/clients/node"
@@ -78,7 +78,7 @@ clients() {
         npm --prefix "$work/node" --silent run lint || die "lint of clients/node found what is above"
         properties+=("-Dpgreplica.node=$work/node")
     else
-        say "NOT TESTED: clients/node and what builds on it, without Node.js 20.19 or later and npm's registry"
+        say "NOT TESTED: clients/node and what builds on it, without Node.js 26 and npm's registry"
     fi
     if tools/servers "$SERVERS" drivers && "$drivers" true; then
         "$drivers" env GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE="$work/go" CGO_ENABLED=0 \

@@ -124,11 +124,27 @@ needs() {
     esac
 }
 
+MAVEN=3.10.3
+
+# Debian's Maven is too old for this project, but it can fetch a newer one from Maven Central.
+need_maven() {
+    local home=$BUILD/apache-maven-$MAVEN
+    [ -d "$home" ] || [[ ! $(mvn --version -q 2>/dev/null) =~ 3\.[0-9]\.[0-9] ]] || (
+        say "fetching Maven $MAVEN"
+        mkdir -p "$BUILD/maven.new" && cd "$BUILD/maven.new" &&
+            quiet_maven org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy -DoutputDirectory=. \
+                -Dartifact="org.apache.maven:apache-maven:$MAVEN:tar.gz:bin" &&
+            tar -xzf ./*.tar.gz && mv "${home##*/}" "$home"
+    ) || die "could not fetch Maven $MAVEN: install it, and put it first in PATH"
+    [ ! -d "$home" ] || PATH=$home/bin:$PATH
+}
+
 need_java() {
     # shellcheck disable=SC2046 # One word for each package.
     provide build $(missing_for_java)
     JAVA_HOME=$(jdk_25)
     export JAVA_HOME
+    need_maven
     # Maven's own libraries use what JDK 25 warns about; nothing of ours does.
     export MAVEN_OPTS="${MAVEN_OPTS:-} --sun-misc-unsafe-memory-access=allow -XX:+UseSerialGC -XX:TieredStopAtLevel=1"
 }

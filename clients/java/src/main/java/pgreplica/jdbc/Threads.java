@@ -1,7 +1,5 @@
 package pgreplica.jdbc;
 
-import java.security.AccessController;
-import java.security.PrivilegedAction;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.logging.Level;
 
@@ -12,12 +10,10 @@ final class Threads {
     private Threads() {}
 
     /** The thread keeps neither thread-local values nor the class loader of a web application alive. */
-    @SuppressWarnings("removal") // Before Java 24 a thread refers to the class loaders of all its creator's callers.
     static Thread daemon(Runnable task, String name) {
-        PrivilegedAction<Thread> create = () -> new Thread(null, task, "pg-replica-jdbc " + name, 0, false);
-        var thread = Runtime.version().feature() < 24 ? AccessController.doPrivileged(create) : create.run();
+        var thread = Thread.ofPlatform().name("pg-replica-jdbc " + name).daemon().inheritInheritableThreadLocals(false)
+                .unstarted(task);
         thread.setContextClassLoader(Threads.class.getClassLoader());
-        thread.setDaemon(true);
         return thread;
     }
 
@@ -26,7 +22,7 @@ final class Threads {
         try {
             FollowPrimary.LOG.log(warned.getAndSet(true) ? Level.FINE : Level.WARNING,
                     "a look for the primary has failed, and will be repeated", failure);
-        } catch (RuntimeException | Error unlogged) {
+        } catch (RuntimeException | Error _) {
             // The heap may still be full.
         }
     }

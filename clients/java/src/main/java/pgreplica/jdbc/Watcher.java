@@ -121,7 +121,7 @@ final class Watcher {
      */
     private static boolean isSameServer(Answer claim, String node, List<WatchedSocket> open) {
         var ours = open.stream().filter(socket -> socket.node().equals(node) && socket.wasAnswered())
-                .map(WatchedSocket::getLocalSocketAddress).collect(Collectors.toList());
+                .map(WatchedSocket::getLocalSocketAddress).toList();
         return 2 * ours.stream().filter(claim.clients::contains).count() > ours.size();
     }
 
