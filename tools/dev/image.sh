@@ -53,6 +53,8 @@ image() {
     fi
     translate
     pack
+    # The test's hosts build from source with Debian's Maven, and have only this machine's repository.
+    (fetch_maven)
     packaging/test/containers/build "$BUILD/image"
     if [[ ${2:-} = compose || ${2:-} = kubernetes ]]; then
         for test in "$@"; do "image_under_$test"; done

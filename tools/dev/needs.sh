@@ -126,15 +126,19 @@ needs() {
 
 MAVEN=3.10.3
 
+# Changes into a directory that then has the archive. Maven's local repository keeps it, too.
+fetch_maven() {
+    mkdir -p "$BUILD/maven.new" && cd "$BUILD/maven.new" &&
+        quiet_maven org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy -DoutputDirectory=. \
+            -Dartifact="org.apache.maven:apache-maven:$MAVEN:tar.gz:bin"
+}
+
 # Debian's Maven is too old for this project, but it can fetch a newer one from Maven Central.
 need_maven() {
     local home=$BUILD/apache-maven-$MAVEN
     [ -d "$home" ] || [[ ! $(mvn --version -q 2>/dev/null) =~ 3\.[0-9]\.[0-9] ]] || (
         say "fetching Maven $MAVEN"
-        mkdir -p "$BUILD/maven.new" && cd "$BUILD/maven.new" &&
-            quiet_maven org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy -DoutputDirectory=. \
-                -Dartifact="org.apache.maven:apache-maven:$MAVEN:tar.gz:bin" &&
-            tar -xzf ./*.tar.gz && mv "${home##*/}" "$home"
+        fetch_maven && tar -xzf ./*.tar.gz && mv "${home##*/}" "$home"
     ) || die "could not fetch Maven $MAVEN: install it, and put it first in PATH"
     [ ! -d "$home" ] || PATH=$home/bin:$PATH
 }
