@@ -196,7 +196,7 @@ find_obstacle(PgrNextStart *next)
 		due_ms = 0;
 		return;
 	}
-	next->would_not_start = next->obstacle[0] != '\0';
+	next->would_not_start = next->obstacle[0] != '\0' && strstr(next->obstacle, PGR_TRIAL_STARTS_ANYWAY) == NULL;
 	if (starts)
 	{
 		check_needs(next->obstacle, sizeof(next->obstacle));

@@ -15,6 +15,9 @@
 /* In front of the line that the trial prints at its end: its doubt follows, or nothing. */
 #define PGR_TRIAL_VERDICT "pg_replica's trial: "
 
+/* At the end of a doubt with which the server would start all the same, and the other nodes would reach it. */
+#define PGR_TRIAL_STARTS_ANYWAY ", and would start without that address"
+
 /* ---- trial.c: in the running server ---- */
 
 /*

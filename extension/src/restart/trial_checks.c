@@ -38,6 +38,7 @@
 
 static bool uses_ssl;
 static char *stand_in;
+static const char *last_verdict = ""; /* if no check finds anything worse */
 static const char *(*obstacle_of_others)(void);
 
 static void
@@ -151,6 +152,7 @@ static void
 check_addresses(const char *name, int new_port, const PgrNode *self)
 {
 	const struct addrinfo *own;
+	const char *failure = NULL;
 	bool covered = false;
 	ListCell *cell;
 
@@ -159,11 +161,16 @@ check_addresses(const char *name, int new_port, const PgrNode *self)
 	own = addresses_of(self->host, 0);
 	foreach (cell, items_of(name))
 	{
-		if (!can_bind(addresses_of(lfirst(cell), new_port)))
-			conclude(KEEPS_VOTE, psprintf("%s: the server cannot listen on \"%s\"%s: %m", name, (char *) lfirst(cell),
-										  new_port == 0 ? "" : psprintf(", port %d", new_port)));
-		covered = covered || covers(lfirst(cell), own);
+		if (can_bind(addresses_of(lfirst(cell), new_port)))
+			covered = covered || covers(lfirst(cell), own);
+		else
+			failure = psprintf("%s: the server cannot listen on \"%s\"%s: %m", name, (char *) lfirst(cell),
+							   new_port == 0 ? "" : psprintf(", port %d", new_port));
 	}
+	if (failure != NULL && (!covered || strcmp(name, "listen_addresses") != 0))
+		conclude(KEEPS_VOTE, failure);
+	if (failure != NULL)
+		last_verdict = psprintf("%s" PGR_TRIAL_STARTS_ANYWAY, failure);
 	if (!covered && changes(name) && can_bind(own))
 		conclude(KEEPS_VOTE, psprintf("%s lacks \"%s\", where the other nodes look for this one", name, self->host));
 }
@@ -328,7 +335,7 @@ check_at_exit(int code, Datum argument)
 		check_huge_pages();
 	else
 		check_memory();
-	conclude(KEEPS_VOTE, "");
+	conclude(KEEPS_VOTE, last_verdict);
 }
 
 void

@@ -153,6 +153,23 @@ class StartTrialTest {
         }
     }
 
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void anAddressThatAStartPassesOverRefusesOnlyARestart() {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            primary.sql("create extension if not exists pg_replica");
+            primary.sql("alter system set listen_addresses = '" + primary.spec().host() + ",192.0.2.1'");
+            primary.sql("select pg_reload_conf()");
+            awaitProblem(primary, "next start", "would start without that address");
+            awaitRefusal(primary, RESTART, primary.name(), "cannot listen on \"192.0.2.1\"");
+            primary.sql("select pg_replica.failover()");
+            cluster.awaitPrimaryOtherThan(primary);
+            cluster.awaitWhole();
+        }
+    }
+
     private static void chmodKey(Node node, String rights) throws IOException {
         Files.setPosixFilePermissions(node.files().home().resolve("node.key"), PosixFilePermissions.fromString(rights));
     }
