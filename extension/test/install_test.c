@@ -161,6 +161,7 @@ test_mistakes(void)
 {
 	CHECK(says(nodes_of("", "db1"), "a cluster needs three servers, and the list has 0"));
 	CHECK(says(nodes_of("db1", "db1"), "a cluster needs three servers, and the list has 1"));
+	CHECK(says(nodes_of("a b c d e f g h i j k l m n o p q", "a"), "it has more than 16"));
 	CHECK(says(nodes_of("db1, db2, db1", "db1"), "two nodes have the same name"));
 	CHECK(says(nodes_of("db.a, db.b, db.c", "db"), "two nodes have the same name"));
 	CHECK(says(nodes_of("db1, 10.0.0.2, db3", "db1"), "the server at 10.0.0.2 has no name"));

@@ -165,14 +165,17 @@ static int
 read_list(PgrInstallation *it, const char *list)
 {
 	char *rest = plain_text(list);
-	Entry *entries = palloc(sizeof(Entry) * (strlen(rest) + 1));
+	Entry entries[PGR_MAX_NODES];
 	StringInfoData shortest;
 	StringInfoData nodes;
 	char *entry;
 	int n = 0;
 
 	while ((entry = strsep(&rest, " ")) != NULL)
-		if (entry[0] != '\0')
+		if (entry[0] != '\0' && n == PGR_MAX_NODES)
+			ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+							errmsg("the list of servers cannot be used: it has more than %d", PGR_MAX_NODES)));
+		else if (entry[0] != '\0')
 			entries[n++] = read_entry(entry);
 	qsort(entries, n, sizeof(Entry), compare_names);
 	initStringInfo(&shortest);
