@@ -64,6 +64,7 @@ static int places = CONNECTIONS; /* fewer, if this process may not have so many 
 static int places_touched = 0;	 /* the others take no memory */
 static MemoryContext scratch;
 static int epoll_fd;
+static WaitEventSet *events_of_worker; /* to add epoll_fd to a new one, the kernel visits each connection */
 
 /* In the postmaster, and in the assistant after each reload. */
 static void
@@ -281,6 +282,11 @@ set_up(void)
 	epoll_fd = epoll_create1(EPOLL_CLOEXEC);
 	if (epoll_fd < 0)
 		ereport(ERROR, (errmsg("pg_replica cannot wait for health checks: %m")));
+	events_of_worker = PgrCreateWaitEventSet(3);
+	AddWaitEventToSet(events_of_worker, WL_LATCH_SET, PGINVALID_SOCKET, MyLatch, NULL);
+	AddWaitEventToSet(events_of_worker, WL_EXIT_ON_PM_DEATH, PGINVALID_SOCKET, NULL, NULL);
+	/* The set of connections is itself a descriptor that can be waited for. */
+	AddWaitEventToSet(events_of_worker, WL_SOCKET_READABLE, epoll_fd, NULL, NULL);
 	pgr_http_answers_start();
 }
 
@@ -312,11 +318,10 @@ pgr_http_main(Datum argument)
 	{
 		int64 now = pgr_now_ms();
 		int64 next = Min(pgr_http_listen(epoll_fd, now), tend_deadlines(now));
-		int timeout = next == PG_INT64_MAX ? 0 : WL_TIMEOUT;
+		WaitEvent event;
 
-		/* The set of connections is itself a descriptor that can be waited for. */
-		(void) WaitLatchOrSocket(MyLatch, WL_LATCH_SET | WL_SOCKET_READABLE | WL_EXIT_ON_PM_DEATH | timeout, epoll_fd,
-								 timeout != 0 ? (long) (next - now) : -1L, PG_WAIT_EXTENSION);
+		(void) WaitEventSetWait(events_of_worker, next == PG_INT64_MAX ? -1L : (long) Max(next - now, 0), &event, 1,
+								PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 		if (ConfigReloadPending)
