@@ -46,6 +46,8 @@ record AbandonedWal(Job job) {
         long bytes = 0;
         int leftOut = 0;
         for (var name : job.disk.list(wal)) {
+            // A timeline's first segment and its history repeat those of its ancestors.
+            if (!Layout.isSegment(name) && !Layout.isHistory(name) || new Scan(name).hex(8) < timeline) continue;
             if (Layout.isSegment(name)) {
                 long segment = Layout.segmentNumber(name, segmentSize);
                 if (segment < Layout.segmentAt(fork, segmentSize) || segment > Layout.segmentAt(end, segmentSize)) {
@@ -56,9 +58,6 @@ record AbandonedWal(Job job) {
                     continue;
                 }
                 bytes += segmentSize;
-            } else if (!Layout.isHistory(name) || new Scan(name).hex(8) < timeline) {
-                // The history of a timeline repeats those of its ancestors.
-                continue;
             }
             try {
                 job.disk.must(Call.COPY, "copy", wal + "/" + name, set + "/" + name);

@@ -47,6 +47,14 @@ class RewindTest {
     }
 
     @Test
+    void theSegmentsOfEarlierTimelinesAreNotCopied() throws IOException {
+        String own = "0000000B" + FORKED.substring(8);
+        node.disk.put("pg_wal/" + own, "");
+        new AbandonedWal(new Job(node)).keep(".", 11, new Lsn(7), new Lsn(8));
+        assertThat(node.home.resolve("state/rewound/11-0-7").toFile().list()).containsExactly(own);
+    }
+
+    @Test
     void onlyTheNewestSetsAreKept() throws IOException {
         for (int i = 1; i <= 4; i++) {
             var set = Files.createDirectories(node.home.resolve("state/rewound/1-A-" + i));
