@@ -8,7 +8,8 @@
  *
  * In a spread checkpoint the checkpointer reloads and naps after each page.  The assistant ends those naps.  After a
  * batch of pages a child syncs a block of its own, which waits in the same queue.  So a commit finds one batch before
- * it at most.  If any of this fails, the checkpoint goes on at PostgreSQL's own pace.
+ * it at most, unless heavy WAL puts the checkpoint behind its schedule, where it takes no naps.  If any of this fails,
+ * the checkpoint goes on at PostgreSQL's own pace.
  */
 #include "postgres.h"
 #include "base/compat.h"
@@ -32,11 +33,11 @@
 
 /* Twice the default of checkpoint_flush_after, which is what sends the pages to the disk. */
 #define LEAST_BATCH 64
-/* On a fast disk the syncs would take most of the time, so the batch doubles after each quick one. */
+/* The syncs would take most of the time, so the batch grows until one takes longer than a cgroup's slice of 100 ms. */
 #define MOST_BATCH 512
+#define SLOW_SYNC_MS 150
+/* So many quick ones cover 50 MB, which is more than a cgroup lets pass in a burst. */
 #define QUICK_SYNC_MS 25
-#define SLOW_SYNC_MS 100
-/* These cover 50 MB, which is more than a cgroup lets pass in a burst. */
 #define SYNCS_WITHOUT_QUEUE 16
 #define TURN_MS 20
 /* The checkpointer writes a page in less time than the shortest sleep takes. */
@@ -91,20 +92,16 @@ ask_for_sync(void)
 static void
 wait_for_sync(void)
 {
+	int64 took_ms;
 	char byte;
 
 	(void) WaitLatchOrSocket(MyLatch, WL_LATCH_SET | WL_SOCKET_READABLE | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, ends[0],
 							 TURN_MS, PG_WAIT_EXTENSION);
 	awaits_sync = read(ends[0], &byte, 1) != 1;
-	if (pgr_now_ms() - asked_ms > SLOW_SYNC_MS)
-		batch = LEAST_BATCH;
-	if (pgr_now_ms() - asked_ms >= QUICK_SYNC_MS)
-		quick_syncs = 0;
-	else if (!awaits_sync)
-	{
-		batch = Min(2 * batch, MOST_BATCH);
-		quick_syncs++;
-	}
+	took_ms = pgr_now_ms() - asked_ms;
+	quick_syncs = took_ms < QUICK_SYNC_MS ? quick_syncs + !awaits_sync : 0;
+	if (!awaits_sync)
+		batch = took_ms > SLOW_SYNC_MS ? Max(batch / 2, LEAST_BATCH) : Min(2 * batch, MOST_BATCH);
 }
 
 void
