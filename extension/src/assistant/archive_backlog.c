@@ -154,8 +154,6 @@ append_history(StringInfo text, const PgrTable *forks, TimeLineID timeline)
 static bool
 offer_real_history(void)
 {
-	MemoryContext scratch = AllocSetContextCreate(TopMemoryContext, "pg_replica history", ALLOCSET_SMALL_SIZES);
-	MemoryContext before = MemoryContextSwitchTo(scratch);
 	StringInfo text = makeStringInfo();
 	PgrTable forks;
 	bool good = pgr_table_find("forks", &forks);
@@ -166,8 +164,6 @@ offer_real_history(void)
 		handing.is_copy = true;
 		good = pgr_file_write(handing.path, text->data, text->len);
 	}
-	MemoryContextSwitchTo(before);
-	MemoryContextDelete(scratch);
 	return good;
 }
 

@@ -17,6 +17,7 @@
 #include "access/xlogrecovery.h"
 #include "pgstat.h"
 #include "postmaster/pgarch.h"
+#include "utils/memutils.h"
 #include "utils/timestamp.h"
 
 #include "assistant/archive_frontier.h"
@@ -200,7 +201,10 @@ tend_as_primary(void)
 
 	if (history == NIL)
 	{
+		MemoryContext of_turn = MemoryContextSwitchTo(TopMemoryContext);
+
 		history = readTimeLineHistory(timeline);
+		MemoryContextSwitchTo(of_turn);
 		backup_from = ((TimeLineHistoryEntry *) linitial(history))->begin / wal_segment_size;
 		if (word == 0)
 			frontier = pgr_slot_own_segment();
@@ -246,9 +250,11 @@ forget_inherited_files(void)
 static void
 tend_as_standby(XLogSegNo replayed)
 {
+	MemoryContext of_turn = MemoryContextSwitchTo(TopMemoryContext);
 	XLogSegNo ready = pgr_archive_status_first(PGR_READY, &own_timelines);
 	uint64 heard = pg_atomic_read_u64(&pgr_assistant->frontier_heard);
 
+	MemoryContextSwitchTo(of_turn);
 	if (word == 0 && heard != 0)
 		forget_inherited_files();
 	word = heard;

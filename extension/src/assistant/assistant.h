@@ -121,7 +121,9 @@ typedef struct PgrAssistantShared
 	/* not under the mutex */
 	pg_atomic_uint64 frontier_to_tell; /* the word of archive_frontier.c for the standbys; 0: there is none yet */
 	pg_atomic_uint64 frontier_heard;   /* the last such word of a primary */
-	pg_atomic_uint32 doubtful_files;   /* inherited segments that the archive lacks, or may have only a part of */
+
+	pg_atomic_uint64 extensions_seen; /* the state of all databases when check/server_files.c last looked into them */
+	pg_atomic_uint32 doubtful_files;  /* inherited segments that the archive lacks, or may have only a part of */
 	pg_atomic_uint32 flush_asked;
 	pg_atomic_uint32 checkpoint_failed;	  /* set by the checkpointer, cleared by the assistant */
 	pg_atomic_uint32 followed;			  /* the timeline that the WAL receiver was last about to receive */

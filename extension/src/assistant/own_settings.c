@@ -30,7 +30,6 @@ pgr_settings_tell(void)
 			pgr_fact_add(&facts, pgr_compared[i].setting, value);
 	}
 	pgr_facts_publish(PGR_PUBLISHED_SETTINGS, &facts);
-	pfree(facts.data);
 	/* For check(), and for the session probe, which reads no configuration file. */
 	pg_atomic_write_u32(&pgr_assistant->reloads_passphrase,
 						EnableSSL && ssl_passphrase_command_supports_reload && ssl_passphrase_command[0] != '\0');

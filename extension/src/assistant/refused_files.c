@@ -9,7 +9,6 @@
 #include "base/compat.h"
 
 #include "utils/guc.h"
-#include "utils/memutils.h"
 
 #include "assistant/assistant.h"
 #include "base/clock.h"
@@ -31,8 +30,6 @@ stops_a_reload(const ConfigVariable *item)
 void
 pgr_refused_files_look(void)
 {
-	MemoryContext scratch = AllocSetContextCreate(TopMemoryContext, "pg_replica files", ALLOCSET_SMALL_SIZES);
-	MemoryContext before = MemoryContextSwitchTo(scratch);
 	const ConfigVariable *item = pgr_conf_files_read();
 	const char *file;
 
@@ -45,8 +42,6 @@ pgr_refused_files_look(void)
 													   "there is a mistake in %s, line %d",
 													   last_dir_separator(file) + 1, item->sourceline));
 	due_ms = file == NULL ? 0 : pgr_now_ms() + LOOK_AGAIN_MS;
-	MemoryContextSwitchTo(before);
-	MemoryContextDelete(scratch);
 }
 
 void

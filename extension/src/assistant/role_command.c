@@ -18,7 +18,6 @@
 #include "catalog/pg_control.h"
 #include "miscadmin.h"
 #include "storage/ipc.h"
-#include "utils/memutils.h"
 
 #include "assistant/assistant.h"
 #include "base/clock.h"
@@ -112,8 +111,6 @@ put_environment(PgrRole role, TimeLineID timeline_id, const char *reason)
 static void
 tell(PgrRole role)
 {
-	MemoryContext context = AllocSetContextCreate(TopMemoryContext, "pg_replica role", ALLOCSET_SMALL_SIZES);
-	MemoryContext before = MemoryContextSwitchTo(context);
 	char reason[PGR_REASON_SIZE];
 
 	pgr_shell_kill(&command.shell);
@@ -126,8 +123,6 @@ tell(PgrRole role)
 	pg_atomic_write_u32(&pgr_assistant->role_told, role);
 	if (!pgr_shell_begin(&command.shell, pgr_role_change_command, true))
 		pg_atomic_write_u32(&pgr_assistant->role_status, W_EXITCODE(127, 0));
-	MemoryContextSwitchTo(before);
-	MemoryContextDelete(context);
 }
 
 /*

@@ -10,13 +10,22 @@
 
 #include "base/compat.h"
 
+#include <sys/stat.h>
+
+#include "catalog/pg_database.h"
+#include "catalog/pg_extension.h"
+#include "common/hashfn.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
+#include "storage/bufmgr.h"
+#include "storage/lmgr.h"
 #include "utils/builtins.h"
 #include "utils/memutils.h"
 #include "utils/syscache.h"
+#include "utils/timestamp.h"
 
+#include "assistant/assistant.h"
 #include "base/clock.h"
 #include "base/own_session.h"
 #include "base/process.h"
@@ -45,8 +54,9 @@ extern PGDLLEXPORT void pgr_server_files_main(Datum argument);
 	"bool_or(error IS NOT NULL) FROM pg_hba_file_rules"
 
 /* A limit of -2 marks one whose DROP DATABASE was interrupted. */
-#define DATABASES \
-	"SELECT oid FROM pg_database WHERE datallowconn AND NOT datistemplate AND datconnlimit <> -2 ORDER BY oid"
+#define DATABASES                                                                                                 \
+	"SELECT oid, dattablespace FROM pg_database WHERE datallowconn AND NOT datistemplate AND datconnlimit <> -2 " \
+	"ORDER BY oid"
 
 #define EXTENSIONS                                                                                 \
 	"SELECT e.extname, (SELECT string_agg(DISTINCT probin, ',') FROM pg_depend d "                 \
@@ -127,6 +137,31 @@ add_extensions(StringInfo facts, const char *more)
 	}
 }
 
+/*
+ * A number that changes with this database's pg_extension, and costs no process: the LSN of its page.  Where the table
+ * has outgrown one page or its first file, the number is always new.  The lock keeps DROP DATABASE out.
+ */
+static uint64
+state_of_extensions(Oid database, Oid tablespace)
+{
+	uint64 state = (uint64) pgr_now_ms();
+	struct stat file;
+
+	LockSharedObject(DatabaseRelationId, database, 0, AccessShareLock);
+	if (stat(psprintf("%s/%u", GetDatabasePath(database, tablespace), ExtensionRelationId), &file) == 0 &&
+		file.st_size == BLCKSZ)
+	{
+		Buffer page = ReadBufferWithoutRelcache((PgrRelationFile){tablespace, database, ExtensionRelationId},
+												MAIN_FORKNUM, 0, RBM_NORMAL, NULL, true);
+
+		LockBuffer(page, BUFFER_LOCK_SHARE);
+		state = BufferGetLSNAtomic(page);
+		UnlockReleaseBuffer(page);
+	}
+	UnlockSharedObject(DatabaseRelationId, database, 0, AccessShareLock);
+	return hash_combine64(database, state);
+}
+
 static bool
 is_time_to_look(uint64 databases)
 {
@@ -157,7 +192,7 @@ pgr_server_files_tell(bool look_into_databases)
 	StringInfoData facts;
 	char unchecked[PGR_FINDING_SIZE];
 	Oid *databases;
-	uint64 n;
+	uint64 n, state = (uint64) PgReloadTime;
 
 	MemoryContextSwitchTo(context);
 	initStringInfo(&facts);
@@ -166,12 +201,17 @@ pgr_server_files_tell(bool look_into_databases)
 	(void) SPI_execute(DATABASES, true, 0);
 	n = SPI_processed;
 	databases = MemoryContextAlloc(context, sizeof(Oid) * (n + 1));
+	look_into_databases = look_into_databases && is_time_to_look(n);
 	for (uint64 row = 0; row < n; row++)
-		databases[row] = (Oid) strtoul(value_at(row, 1), NULL, 10);
+	{
+		databases[row] = atooid(value_at(row, 1));
+		if (look_into_databases)
+			state = hash_combine64(state, state_of_extensions(databases[row], atooid(value_at(row, 2))));
+	}
 	pgr_session_transaction_end();
 	MemoryContextSwitchTo(context);
 	pgr_finding_get(PGR_FINDING_UNCHECKED, unchecked, sizeof(unchecked));
-	if (unchecked[0] != '\0' || (look_into_databases && is_time_to_look(n)))
+	if (unchecked[0] != '\0' || (look_into_databases && state != pg_atomic_read_u64(&pgr_assistant->extensions_seen)))
 	{
 		unchecked[0] = '\0';
 		for (uint64 i = 0; i < n; i++)
@@ -184,4 +224,6 @@ pgr_server_files_tell(bool look_into_databases)
 	else
 		add_extensions(&facts, pgr_facts_published(PGR_PUBLISHED_FILES));
 	pgr_facts_publish(PGR_PUBLISHED_FILES, &facts);
+	if (look_into_databases)
+		pg_atomic_write_u64(&pgr_assistant->extensions_seen, state);
 }

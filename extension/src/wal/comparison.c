@@ -28,6 +28,7 @@
 #include "access/xlogrecovery.h"
 #include "common/cryptohash.h"
 #include "common/sha2.h"
+#include "utils/memutils.h"
 #include "utils/resowner.h"
 
 #include "base/control_file.h"
@@ -113,8 +114,11 @@ new_digest(void)
 
 	if (context == NULL)
 	{
+		MemoryContext caller = MemoryContextSwitchTo(TopMemoryContext);
+
 		CurrentResourceOwner = ResourceOwnerCreate(NULL, "pg_replica digests");
 		context = pg_cryptohash_create(PG_SHA256);
+		MemoryContextSwitchTo(caller);
 		CurrentResourceOwner = before;
 	}
 	return context != NULL && pg_cryptohash_init(context) == 0 ? context : NULL;
