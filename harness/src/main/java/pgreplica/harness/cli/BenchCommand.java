@@ -9,6 +9,7 @@ import java.util.stream.Stream;
 import pgreplica.harness.Layout;
 import pgreplica.harness.bench.BusyBench;
 import pgreplica.harness.bench.BusySite;
+import pgreplica.harness.bench.CallsBench;
 import pgreplica.harness.bench.CommitBench;
 import pgreplica.harness.bench.FailoverBench;
 import pgreplica.harness.bench.FootprintBench;
@@ -34,7 +35,7 @@ import picocli.CommandLine.Spec;
         subcommands = {BenchCommand.Failover.class, BenchCommand.Rejoin.class, BenchCommand.Footprint.class,
                 BenchCommand.Overhead.class, BenchCommand.Handover.class, BenchCommand.Pause.class,
                 BenchCommand.Commit.class, BenchCommand.Token.class, BenchCommand.Stalls.class,
-                BenchCommand.Large.class, BenchCommand.Busy.class})
+                BenchCommand.Large.class, BenchCommand.Busy.class, BenchCommand.Calls.class})
 public final class BenchCommand {
 
     /** Options that every measurement has. */
@@ -223,6 +224,25 @@ public final class BenchCommand {
             return new BusyBench(Optional.ofNullable(syncMode), Duration.ofSeconds(seconds),
                     Duration.ofSeconds(watchSeconds), version)
                     .run(layouts.stream().map(Layout::named).toList(), storages, cases, runs, beside);
+        }
+    }
+
+    @Command(name = "calls", mixinStandardHelpOptions = true,
+            description = "The CPU time of SQL functions, HTTP paths, a clone and a rewind, at several sizes.")
+    static final class Calls extends Measurement {
+        @Option(names = "--case", split = ",", defaultValue = "read,sql,http,acts",
+                description = "${COMPLETION-CANDIDATES}")
+        private List<CallsBench.Part> parts;
+
+        @Option(names = "--size", split = ",", defaultValue = "1,10", description = "times the usual size")
+        private List<Integer> sizes;
+
+        @Option(names = "--runs", paramLabel = "N", defaultValue = "3")
+        private int runs;
+
+        @Override
+        Report measure() {
+            return CallsBench.run(parts, sizes, runs, version);
         }
     }
 

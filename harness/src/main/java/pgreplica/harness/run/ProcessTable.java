@@ -135,6 +135,17 @@ public final class ProcessTable {
         return Long.parseLong(Files.readString(Path.of("/proc/" + pid + "/schedstat")).split(" ")[0]);
     }
 
+    /** The same with that of its children that have ended, which the kernel rounds to 10 ms; 0 if it has gone. */
+    public static long cpuNanosWithChildren(long pid) {
+        try {
+            var stat = Files.readString(Path.of("/proc/" + pid + "/stat"));
+            var fields = stat.substring(stat.lastIndexOf(')') + 2).split(" ");
+            return cpuNanos(pid) + (Long.parseLong(fields[13]) + Long.parseLong(fields[14])) * 10_000_000;
+        } catch (IOException gone) {
+            return 0;
+        }
+    }
+
     private static long wakes(long pid) throws IOException {
         for (var line : Files.readAllLines(Path.of("/proc/" + pid + "/status"))) {
             if (line.startsWith("voluntary_ctxt_switches:")) return number(line);

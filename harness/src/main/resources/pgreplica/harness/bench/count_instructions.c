@@ -1,0 +1,43 @@
+/*
+ * count_instructions.c
+ *		Counts a process's instructions outside the kernel by single steps, since virtual machines lack counters.
+ *
+ * Takes a PID.  Prints "ready", and the count when its standard input ends.
+ */
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ptrace.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+int
+main(int argc, char **argv)
+{
+	pid_t process = argc == 2 ? atoi(argv[1]) : 0, reader;
+	long count = 0;
+	int status;
+
+	if (ptrace(PTRACE_ATTACH, process, NULL, NULL) != 0)
+	{
+		perror("ptrace");
+		return 1;
+	}
+	reader = fork();
+	if (reader == 0)
+		_exit(getchar());
+	while (waitpid(-1, &status, __WALL) == process && WIFSTOPPED(status))
+	{
+		long passed = WSTOPSIG(status) == SIGTRAP || WSTOPSIG(status) == SIGSTOP ? 0 : WSTOPSIG(status);
+
+		if (count++ == 0)
+			dprintf(STDOUT_FILENO, "ready\n");
+		(void) ptrace(PTRACE_SINGLESTEP, process, NULL, (void *) passed);
+	}
+	printf("%ld\n", count);
+	/* Its next step would raise a SIGTRAP that nobody catches. */
+	(void) kill(process, SIGSTOP);
+	while (waitpid(process, &status, __WALL) == process && WIFSTOPPED(status) && WSTOPSIG(status) != SIGSTOP)
+		(void) ptrace(PTRACE_CONT, process, NULL, NULL);
+	return ptrace(PTRACE_DETACH, process, NULL, NULL) != 0;
+}
