@@ -13,6 +13,7 @@
 #include "storage/ipc.h"
 
 #include "assistant/assistant.h"
+#include "assistant/logical_slots.h"
 #include "assistant/login_trial.h"
 #include "assistant/wal_room.h"
 #include "base/command_line.h"
@@ -205,6 +206,7 @@ _PG_init(void)
 	pgr_other_init();
 	pgr_nodes_init();
 	pgr_assistant_init();
+	pgr_logical_slots_init();
 	pgr_login_trial_init();
 	pgr_log_init();
 	pgr_wal_room_init();

@@ -19,7 +19,9 @@
 #include "base/files.h"
 #include "base/guard.h"
 #include "base/text.h"
+#include "fence/fence.h"
 #include "fence/opening.h"
+#include "remote/clear_nodes.h"
 #include "state/facts.h"
 #include "state/published_tables.h"
 #include "state/shared_memory.h"
@@ -37,22 +39,9 @@
 #define WATCHED_SLOTS 1024
 
 static char *known = NULL;
-static const char *assumed = "";
 
 /* In shared memory, by the slot's place: whether a reader has streamed from it since the promotion. */
 static volatile bool *resumed;
-
-void
-pgr_logical_slots_init(void)
-{
-	resumed = pgr_shared_part(WATCHED_SLOTS * sizeof(bool));
-}
-
-void
-pgr_logical_slots_assume(char *const *list, void *argument)
-{
-	assumed = strdup(list[0]);
-}
 
 bool
 pgr_is_failover_slot(const ReplicationSlot *slot)
@@ -220,8 +209,8 @@ putmessage(char type, const char *message, size_t length)
 	return original->putmessage(type, message, length);
 }
 
-void
-pgr_logical_slots_admit_reader(void)
+static void
+admit_reader(void)
 {
 	static PQcommMethods watched;
 
@@ -230,6 +219,13 @@ pgr_logical_slots_admit_reader(void)
 	watched = *original;
 	watched.putmessage = putmessage;
 	PqCommMethods = &watched;
+}
+
+void
+pgr_logical_slots_init(void)
+{
+	resumed = pgr_shared_part(WATCHED_SLOTS * sizeof(bool));
+	pgr_admission_of_logical_reader = admit_reader;
 }
 
 void
@@ -245,7 +241,7 @@ pgr_logical_slots_tend(void)
 	if (known == NULL && (known = pgr_file_read(LIST_PATH, PGR_PUBLISHED_SIZE, NULL)) == NULL)
 	{
 		known = strdup("");
-		remember(assumed);
+		remember(pgr_clear_nodes_slots);
 	}
 	if (!*pgr_slots_are_settled && pg_atomic_read_u64(&HEARD->at_ms) != 0)
 	{

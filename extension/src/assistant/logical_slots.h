@@ -27,17 +27,6 @@ extern char *pgr_logical_slots_here(PgrSlotFate fate);
 /* Whether the primary's list has this slot as a copied one, or with "" any.  "unheard" is the answer without a list. */
 extern bool pgr_logical_slots_has_copied(const char *name, bool unheard);
 
-/* Asks another server for its list, with this sign for each slot. */
-#define PGR_LOGICAL_SLOTS_SQL(sign)                                                                  \
-	"select coalesce(string_agg('" sign "' || slot_name || ' ', ''), '') from pg_replication_slots " \
-	"where (slot_type = 'logical' or two_phase) and not temporary and slot_name !~ '^pg_[0-9]+_sync_[0-9]+_[0-9]'"
-
-/* In the postmaster, as a PgrRow: the list of a primary of release 1.8.0, which sends none. */
-extern void pgr_logical_slots_assume(char *const *list, void *argument);
-
-/* At the login of a logical replication connection. */
-extern void pgr_logical_slots_admit_reader(void);
-
 extern void pgr_logical_slots_init(void);
 extern void pgr_logical_slots_tend(void);
 

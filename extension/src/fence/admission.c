@@ -24,7 +24,6 @@
 #include "utils/syscache.h"
 
 #include "base/shared_text.h"
-#include "assistant/logical_slots.h"
 #include "fence/confirmed.h"
 #include "fence/fence.h"
 #include "fence/listed_files.h"
@@ -39,6 +38,7 @@
 #define END_SENDER_EVERY_MS 10
 
 static ClientAuthentication_hook_type previous_authentication = NULL;
+void (*pgr_admission_of_logical_reader)(void) = NULL;
 
 /*
  * For the node worker: from now on only these names.
@@ -260,7 +260,7 @@ authentication(Port *port, int status)
 	if (am_db_walsender && !ours && !pgr_reads_are_allowed())
 		refuse_subscriber(name);
 	if (am_db_walsender && !ours)
-		pgr_logical_slots_admit_reader();
+		pgr_admission_of_logical_reader();
 	if (physical && nodes_role && is_of_a_receiver(name))
 		end_former_senders(name);
 	if (physical && is_of_a_receiver(name))
@@ -275,7 +275,6 @@ authentication(Port *port, int status)
 void
 pgr_admission_init(void)
 {
-	pgr_logical_slots_init();
 	previous_authentication = ClientAuthentication_hook;
 	ClientAuthentication_hook = authentication;
 }

@@ -167,6 +167,7 @@ extern void pgr_login_is_over(void);
 
 /* fence/admission.c */
 extern void pgr_admission_init(void);
+extern void (*pgr_admission_of_logical_reader)(void); /* runs at such a login, and must be set before the first */
 extern void pgr_admission_allow(const char **names, int n);
 
 /*

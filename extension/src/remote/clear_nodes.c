@@ -11,7 +11,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "assistant/logical_slots.h"
 #include "base/clock.h"
 #include "base/files.h"
 #include "peers/addresses.h"
@@ -29,6 +28,8 @@
 
 /* A trial of the start has ten seconds for everything. */
 #define LOGINS_MS 3000
+
+const char *pgr_clear_nodes_slots = "";
 
 static int64 until_ms;
 
@@ -54,6 +55,12 @@ greet(int node)
 	}
 	freeaddrinfo(all);
 	return answer;
+}
+
+static void
+take_slots(char *const *list, void *argument)
+{
+	pgr_clear_nodes_slots = strdup(list[0]);
 }
 
 static bool
@@ -87,7 +94,7 @@ try_logins(const PgrGreeting *answers)
 			(void) pgr_query_connect(&query, conninfo);
 		has_tls = has_tls || query.outcome == PGR_OUTCOME_PRIMARY || query.outcome == PGR_OUTCOME_STANDBY;
 		if (answers != NULL && query.connection != NULL && query.outcome == PGR_OUTCOME_PRIMARY)
-			(void) pgr_query_ask(&query, PGR_LOGICAL_SLOTS_SQL("+"), pgr_logical_slots_assume, NULL);
+			(void) pgr_query_ask(&query, PGR_LOGICAL_SLOTS_SQL("+"), take_slots, NULL);
 		pgr_query_close(&query);
 		if (query.is_unprotected)
 			obstacle = psprintf("\"%s\" offers no TLS with channel binding" STEP,

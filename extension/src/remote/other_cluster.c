@@ -11,7 +11,6 @@
 
 #include "storage/spin.h"
 
-#include "assistant/logical_slots.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "remote/conninfo.h"
