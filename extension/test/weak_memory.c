@@ -51,7 +51,7 @@ typedef struct Process
 	char stack[128 * 1024];
 } Process;
 
-static _Alignas(64) char memory[1024 * 1024];
+static _Alignas(64) char memory[2 * 1024 * 1024];
 static size_t memory_used;
 static const char *owned_from, *owned_to;
 
