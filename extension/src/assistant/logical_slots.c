@@ -25,6 +25,7 @@
 #include "state/facts.h"
 #include "state/published_tables.h"
 #include "state/shared_memory.h"
+#include "state/shutdown_record.h"
 #include "state/state_directory.h"
 #include "wal/timeline_history.h"
 
@@ -168,9 +169,25 @@ keep_name_taken(char *entry, bool own)
 	return taken;
 }
 
+/* Readers get only what a majority has, but the keepalives of pg_failover_slots run ahead of that. */
+static bool
+reader_can_be_past(XLogRecPtr fork, TimeLineID timeline)
+{
+	PgrTable history;
+
+	if (pgr_shutdown_record_end() == fork)
+		return false;
+	if (GetConfigOption(PGR_SLOT_EXTENSION_SETTING, true, false) == NULL && pgr_table_find("history", &history))
+		for (int row = 0; row < history.n_rows; row++)
+			if (atoi(pgr_table_value(&history, row, "timeline")) == timeline)
+				return strstr(pgr_table_value(&history, row, "reason"), "no data loss") == NULL;
+	return true;
+}
+
 /*
- * The first reader of a slot since the promotion cannot have got anything of this timeline.  If it asks for a position
- * past the fork, it has WAL that was given up, and PostgreSQL would leave out what was written in its place.
+ * The first reader of a slot since the promotion cannot have streamed anything of this timeline.  If it asks for a
+ * position past the fork, it may have WAL that was given up, and PostgreSQL would leave out what was written in its
+ * place.  It may also have taken that position from this server, as Debezium does with a snapshot.
  */
 static void
 check_start_of_stream(void)
@@ -178,15 +195,15 @@ check_start_of_stream(void)
 	const char *option = strstr(debug_query_string, " LOGICAL ");
 	int place = (MyReplicationSlot - ReplicationSlotCtl->replication_slots) % WATCHED_SLOTS;
 	char *entry = psprintf("%c%s", PGR_SLOT_UNCOPIED, NameStr(MyReplicationSlot->data.name));
-	TimeLineID timeline;
+	TimeLineID timeline, parent;
 	XLogRecPtr fork;
 	uint32 high, low;
 
 	(void) GetFlushRecPtr(&timeline);
 	if (resumed[place] || option == NULL || sscanf(option, " LOGICAL %X/%X", &high, &low) != 2 ||
-		pgr_history_read(timeline, &timeline, &fork) != PGR_HISTORY_REAL ||
+		pgr_history_read(timeline, &parent, &fork) != PGR_HISTORY_REAL ||
 		MyReplicationSlot->data.confirmed_flush > fork + POSITION_SLACK ||
-		((XLogRecPtr) high << 32 | low) <= fork + POSITION_SLACK)
+		((XLogRecPtr) high << 32 | low) <= fork + POSITION_SLACK || !reader_can_be_past(fork, timeline))
 	{
 		resumed[place] = true;
 		return;
@@ -194,7 +211,7 @@ check_start_of_stream(void)
 	ReplicationSlotRelease();
 	(void) keep_name_taken(entry, false);
 	ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-					errmsg("this reader resumes at %X/%X, but a failover has given up the WAL after %X/%X", high, low,
+					errmsg("this reader resumes at %X/%X, but a failover may have given up WAL after %X/%X", high, low,
 						   LSN_FORMAT_ARGS(fork))));
 }
 
@@ -267,6 +284,9 @@ pgr_logical_slots_tend(void)
 		pfree(list);
 		if (standby || !taken)
 			return;
+		/* A primary that has only restarted has all WAL that it has sent. */
+		for (int i = 0; own && i < WATCHED_SLOTS; i++)
+			resumed[i] = true;
 	}
 	list = pgr_logical_slots_here(PGR_SLOT_ANY);
 	rest = psprintf("%s%s", list[0] != '\0' ? OWN : "", list);

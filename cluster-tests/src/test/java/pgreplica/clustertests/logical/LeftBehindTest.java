@@ -54,7 +54,9 @@ class LeftBehindTest {
             first.restart();
             assertThat(cluster.awaitWhole().awaitPrimary()).isEqualTo(first);
             first.sql("select pg_replica.resume()");
-            assertThat(read(first).output()).contains("INSERT: id[integer]:1");
+            assertThat(first.sql("select data from pg_logical_slot_peek_changes('cdc', null, null)").column(0))
+                    .anyMatch(change -> change.contains("INSERT: id[integer]:1"));
+            assertReaderMayBeginNow(first);
 
             first.sql("select pg_replica.failover()");
             var second = cluster.awaitPrimaryOtherThan(first);
@@ -210,6 +212,29 @@ class LeftBehindTest {
             assertThat(output.lines().limit(5)).anyMatch(line -> line.contains("\"cdc\" was left behind"));
             assertReaderFails(first);
         }
+    }
+
+    @Test
+    @Guards(P11)
+    void aReaderMayBeginPastAForkThatLostNothing() {
+        var builder = Cluster.of(3).set("wal_level", "logical");
+        assumeTrue(builder.majorVersion() >= 17, "slots survive a failover since 17");
+        try (var cluster = builder.start()) {
+            var first = cluster.awaitWhole().awaitPrimary();
+            first.sql("create table orders (id int)");
+            first.sql(CREATE_COPIED);
+            cluster.others(first).forEach(standby -> awaitCopy(first, standby));
+            first.kill();
+            assertReaderMayBeginNow(cluster.awaitPrimaryOtherThan(first));
+        }
+    }
+
+    /** As Debezium does after a snapshot. */
+    private static void assertReaderMayBeginNow(Node primary) {
+        primary.sql("insert into orders select generate_series(100, 110)");
+        var position = flushed(primary);
+        primary.sql("insert into orders values (7)");
+        assertThat(stream(primary, "--startpos=" + position).output()).contains("INSERT: id[integer]:7");
     }
 
     /** Its primary neither refuses, nor tells of its slots. */
