@@ -12,6 +12,7 @@
 
 #include <sys/stat.h>
 
+#include "access/htup_details.h"
 #include "catalog/pg_database.h"
 #include "catalog/pg_extension.h"
 #include "common/hashfn.h"
@@ -22,6 +23,7 @@
 #include "storage/lmgr.h"
 #include "utils/builtins.h"
 #include "utils/memutils.h"
+#include "utils/snapmgr.h"
 #include "utils/syscache.h"
 #include "utils/timestamp.h"
 
@@ -137,6 +139,25 @@ add_extensions(StringInfo facts, const char *more)
 	}
 }
 
+/* A commit changes no page. */
+static bool
+may_have_open_changes(Page page)
+{
+	TransactionId oldest = GetActiveSnapshot()->xmin;
+
+	for (OffsetNumber at = FirstOffsetNumber; at <= PageGetMaxOffsetNumber(page); at++)
+	{
+		HeapTupleHeader row = ItemIdIsNormal(PageGetItemId(page, at))
+								  ? (HeapTupleHeader) PageGetItem(page, PageGetItemId(page, at))
+								  : NULL;
+
+		if (row != NULL && (TransactionIdFollowsOrEquals(HeapTupleHeaderGetXmin(row), oldest) ||
+							TransactionIdFollowsOrEquals(HeapTupleHeaderGetRawXmax(row), oldest)))
+			return true;
+	}
+	return false;
+}
+
 /*
  * A number that changes with this database's pg_extension, and costs no process: the LSN of its page.  Where the table
  * has outgrown one page or its first file, the number is always new.  The lock keeps DROP DATABASE out.
@@ -155,7 +176,8 @@ state_of_extensions(Oid database, Oid tablespace)
 												MAIN_FORKNUM, 0, RBM_NORMAL, NULL, true);
 
 		LockBuffer(page, BUFFER_LOCK_SHARE);
-		state = BufferGetLSNAtomic(page);
+		if (!may_have_open_changes(BufferGetPage(page)))
+			state = BufferGetLSNAtomic(page);
 		UnlockReleaseBuffer(page);
 	}
 	UnlockSharedObject(DatabaseRelationId, database, 0, AccessShareLock);

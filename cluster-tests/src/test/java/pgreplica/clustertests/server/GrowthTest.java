@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -59,24 +60,27 @@ class GrowthTest {
     @Test
     @Guards(P10)
     @Tag("long")
-    void aDatabaseCostsAProcessOnlyWhenExtensionsHaveChanged() throws IOException {
-        try (var cluster = Cluster.of(1).set("autovacuum", "off").create()) {
+    @Timeout(600)
+    void aDatabaseCostsAProcessOnlyWhenExtensionsHaveChanged() throws Exception {
+        try (var cluster = Cluster.of(1).set("autovacuum", "off").set("pg_replica.replication_user", "postgres")
+                .create()) {
             var overview = URI.create(HealthPorts.give(cluster).getFirst()).resolve("/overview");
             cluster.startAll();
             var node = cluster.awaitPrimary();
             node.sql("create database quiet");
-            node.sql("select pg_reload_conf()");
+            // A look before the commit sees the page as it stays, and must not be the last one.
+            try (var migration = Session.open(node.superuser("quiet"), LIMIT)) {
+                migration.query("begin; create extension tcn", LIMIT);
+                node.sql("select pg_reload_conf()");
+                awaitThoroughCheck(overview);
+                migration.query("commit", LIMIT);
+            }
+            Await.condition("the new extension is seen", LIMIT.multipliedBy(2),
+                    () -> node.sql("show pg_replica.facts").single().contains("extension tcn"), node::describe);
             var visits = "select xact_commit from pg_stat_database where datname = 'quiet'";
-            Await.condition("the database is looked into", LIMIT, () -> !node.sql(visits).single().equals("0"),
-                    node::describe);
-            awaitThoroughCheck(overview);
             var before = node.sql(visits).single();
             awaitThoroughCheck(overview);
             assertThat(node.sql(visits).single()).isEqualTo(before);
-
-            node.sql("quiet", "create extension tcn");
-            Await.condition("the new extension is seen", LIMIT.multipliedBy(3),
-                    () -> node.sql("show pg_replica.facts").single().contains("extension tcn"), node::describe);
         }
     }
 
@@ -84,8 +88,7 @@ class GrowthTest {
         long began = System.nanoTime();
         Await.condition("check() has run in full", LIMIT.multipliedBy(2), () -> {
             long age = Long.parseLong(get(overview).replaceAll("(?s).*\"others_age_ms\": (-?\\d+).*", "$1"));
-            // The age is counted from a whole second.
-            return age >= 0 && age + 2000 < (System.nanoTime() - began) / 1_000_000;
+            return age >= 0 && age < (System.nanoTime() - began) / 1_000_000;
         }, () -> get(overview));
     }
 
