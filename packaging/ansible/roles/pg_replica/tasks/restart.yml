@@ -37,6 +37,11 @@
         named_args:
           all: "{{ __pg_replica_runs_old_files }}"
         autocommit: true
+      register: __pg_replica_restart
+      # A node takes up to 10 s to notice that the others encrypt.
+      until: "'encrypt first' not in __pg_replica_restart.msg | default('')"
+      retries: 5
+      delay: 3
       changed_when: true
       when: __pg_replica_state.state == 'primary'
 
