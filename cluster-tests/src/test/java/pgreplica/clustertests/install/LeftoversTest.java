@@ -71,7 +71,8 @@ class LeftoversTest {
 
     /**
      * Nobody reads from the slot any more, but through feedback it keeps rows on the new primary, which has no such
-     * slot. The former primary has no list of its slots, as after release 1.8.0, and so does not drop it.
+     * slot. The former primary has no list of its slots, as after release 1.8.0, and returns after the name was
+     * freed. So it does not drop the slot.
      */
     @Test
     @Guards(P11)
@@ -89,6 +90,9 @@ class LeftoversTest {
             former.sql("select pg_create_logical_replication_slot('orders', 'test_decoding')");
             former.stop();
             var next = cluster.awaitPrimaryOtherThan(former);
+            Await.condition("the name is taken", LIMIT, () -> !problem(next, "slots left behind").isEmpty(),
+                    next::describe);
+            next.sql("select pg_drop_replication_slot('orders')");
             Files.deleteIfExists(former.files().state().resolve("logical_slots"));
             former.start();
             cluster.awaitWhole();
