@@ -36,7 +36,7 @@ type answer struct {
 
 func address(ip string, port uint16) string { return net.JoinHostPort(ip, strconv.Itoa(int(port))) }
 
-// get does without net/http, which would obey HTTP_PROXY and keep connections.
+// get does without net/http, which would keep connections.
 func get(ctx context.Context, dial pgconn.DialFunc, n node, ip, path string) []byte {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()

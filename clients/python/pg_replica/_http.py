@@ -1,6 +1,6 @@
 """Asks the nodes' HTTP ports who the primary is.
 
-This uses no HTTP library, which would obey http_proxy, and whose calls tracers would record.
+This uses no HTTP library, because tracers would record its calls.
 """
 
 from __future__ import annotations
