@@ -44,6 +44,14 @@ lacks_archive_mode(const char *name)
 	return value != NULL && value[0] != '\0' && !XLogArchivingActive();
 }
 
+static bool
+has_set_archive_mode(void)
+{
+	char *value = pgr_conf_value(pgr_auto_conf_read(), "archive_mode");
+
+	return value != NULL && (strcmp(value, "on") == 0 || strcmp(value, "always") == 0);
+}
+
 static void
 answer_for_rules(bool is_shared, const char **answer)
 {
@@ -88,7 +96,7 @@ pgr_effect_answer(const char *name, const char **answer)
 		answer[1] = "postgresql.auto.conf keeps a value from ALTER SYSTEM, or one that was shared before the extension "
 					"was created again; to remove it, share a value and then NULL";
 	}
-	else if (lacks_archive_mode(name))
+	else if (lacks_archive_mode(name) && !has_set_archive_mode())
 	{
 		answer[0] = NEEDS_ATTENTION;
 		answer[1] = NOT_ARCHIVING;

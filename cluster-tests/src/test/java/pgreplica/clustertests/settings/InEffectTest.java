@@ -274,6 +274,7 @@ class InEffectTest {
             assertThat(set(node, "archive_command", "")).singleElement().asString().endsWith("in effect");
             assertThat(set(node, "archive_command", "true")).singleElement().asString().contains("needs attention");
             set(node, "archive_mode", "on");
+            assertThat(set(node, "archive_command", "true")).noneMatch(said -> said.contains("needs attention"));
             assertThat(problem(node, "effect of set()")).contains("archive_mode = on");
             node.stop();
             node.start();
