@@ -365,6 +365,12 @@ class MigrationTest extends OnMachines {
         var db1 = machines.getFirst();
         var user = ask(db1, "show pg_replica.replication_user");
         for (var standby : standbys()) asPostgres(standby, page.get(0));
+        var certificate = Recipe.blocksIn("upgrades.md", "Encrypt first");
+        for (var machine : machines) {
+            if (!ask(machine, "select count(*) from pg_file_settings where name = 'ssl'").equals("0")) continue;
+            asPostgres(machine, String.join("\n", certificate.get(0)));
+            append(machine, "postgresql.conf", certificate.get(1));
+        }
         for (var machine : machines.reversed()) asRoot(machine, page.get(1));
         for (var machine : machines) {
             asPostgres(machine, page.get(2));
