@@ -71,7 +71,7 @@ class BusySpeedTest {
     private static double longestPause(Layout layout, Case event) {
         return switch (event) {
             case crash, lost -> LONGEST_FAILOVER_MILLIS;
-            case switchover -> LONGEST_PAUSE_MILLIS;
+            case switchover, failover -> LONGEST_PAUSE_MILLIS;
             case reboot, stop -> layout == Layout.WITNESS ? LONGEST_PAUSE_FOR_A_STANDBY_MILLIS : LONGEST_PAUSE_MILLIS;
         };
     }

@@ -20,6 +20,7 @@ import pgreplica.harness.run.Volume;
 public final class BusyBench {
     private static final String PAUSE = "longest pause of writes";
     private static final String TWO_COPIES = "two copies again after";
+    private static final String REPLACED = "another node commits after";
 
     private final Map<String, Statistics> figures = new LinkedHashMap<>();
     private final Optional<String> syncMode;
@@ -103,7 +104,7 @@ public final class BusyBench {
         add(cell + PAUSE, "ms", result.pause());
         add(cell + TWO_COPIES, "ms", result.twoCopies());
         if (result.replaced().isEmpty()) add(cell + "THE PRIMARY KEPT ITS ROLE", "", 1);
-        result.replaced().ifPresent(millis -> add(cell + "another node commits after", "ms", millis));
+        result.replaced().ifPresent(millis -> add(cell + REPLACED, "ms", millis));
         result.checkpointed().ifPresent(millis -> add(cell + "its checkpoint has ended after", "ms", millis));
         add(cell + (result.cloned() ? "back, BY A CLONE, after" : "back after"), "ms", result.back());
         add(cell + "rewinds", "", result.rewound() ? 1 : 0);
@@ -116,7 +117,7 @@ public final class BusyBench {
 
     private void print(List<Layout> layouts, List<Storage> storages, List<BusySite.Case> cases, Optional<Path> build) {
         System.out.println("\n" + build.map(Path::toString).orElse("This build") + ", in seconds: the " + PAUSE
-                + " (its range); " + TWO_COPIES + "\n");
+                + " (its range); " + TWO_COPIES + "; " + REPLACED + "\n");
         var head = new StringBuilder("| layout | event |");
         storages.forEach(storage -> head.append(" ").append(storage).append(" |"));
         System.out.println(head + "\n|---|---|" + "---|".repeat(storages.size()));
@@ -125,9 +126,11 @@ public final class BusyBench {
                 var row = new StringBuilder("| " + layout + ", " + syncMode(layout) + " | " + event + " |");
                 for (var storage : storages) {
                     var pause = figures.get(cell(layout, storage, event, build) + PAUSE);
-                    row.append(String.format(" %.1f (%.1f to %.1f); %.1f |", pause.median() / 1000,
+                    var call = figures.get(cell(layout, storage, event, build) + REPLACED);
+                    row.append(String.format(" %.1f (%.1f to %.1f); %.1f; %.1f |", pause.median() / 1000,
                             pause.quantile(0) / 1000, pause.quantile(1) / 1000,
-                            figures.get(cell(layout, storage, event, build) + TWO_COPIES).median() / 1000));
+                            figures.get(cell(layout, storage, event, build) + TWO_COPIES).median() / 1000,
+                            call == null ? Double.NaN : call.median() / 1000));
                 }
                 System.out.println(row);
             }

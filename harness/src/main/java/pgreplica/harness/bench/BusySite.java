@@ -19,7 +19,7 @@ public final class BusySite implements AutoCloseable {
      * is started again when another one commits without it.
      */
     public enum Case {
-        crash, lost, switchover, reboot, stop
+        crash, lost, switchover, failover, reboot, stop
     }
 
     /**
@@ -60,14 +60,13 @@ public final class BusySite implements AutoCloseable {
     /** @param build that of another release; empty for this one */
     public BusySite(Plan plan, Optional<Path> build) {
         this.plan = plan;
-        pages = plan.storage().isBusy() ? Math.toIntExact(plan.checkpoint().toSeconds() * Storage.WRITES_PER_SECOND)
-                : 0;
+        pages = plan.storage().pages(plan.checkpoint());
         // The harness makes both settings smaller than PostgreSQL does. A long checkpoint needs room for its pages.
         var builder = Cluster.of(plan.layout().nodes()).layout(plan.layout()).version(plan.version())
                 .syncMode(plan.syncMode()).untraced().namespaces().set("max_wal_size", "1GB")
                 .set("shared_buffers", Math.max(128, 48 + pages / 60) + "MB");
         build.ifPresent(builder::build);
-        cluster = plan.storage().of(builder).start();
+        cluster = plan.storage().start(builder);
     }
 
     public Result measure(Case event) {
@@ -79,7 +78,8 @@ public final class BusySite implements AutoCloseable {
         sql(calm(), pages > 0 ? BusyClients.changeAll(pages) : "select pg_switch_wal()");
         var primary = calm();
         cluster.syncDisks();
-        try (var _ = new BusyClients(cluster, pages); var limits = plan.storage().new Limits(cluster)) {
+        try (var _ = new BusyClients(cluster, plan.storage().isBusy() ? pages : 0);
+                var limits = plan.storage().new Limits(cluster)) {
             cluster.voters().forEach(limits::apply);
             try (var change = new ChangeOfPrimary(cluster, plan, primary, limits)) {
                 return change.measure(event);

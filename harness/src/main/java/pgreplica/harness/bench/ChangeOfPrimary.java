@@ -84,10 +84,11 @@ final class ChangeOfPrimary implements AutoCloseable {
                 startWriter(cluster.others(former));
                 former.kill();
             }
-            case switchover, reboot -> switchOver();
+            case switchover, reboot -> handOver("switchover('" + cluster.others(former).getFirst() + "')");
+            case failover -> handOver("failover()");
             case stop -> {}
         }
-        if (event == Case.switchover) return;
+        if (event == Case.switchover || event == Case.failover) return;
         if (event == Case.stop || event == Case.reboot) former.signalPostmaster("INT");
         Await.condition(former + " has ended", LIMIT, () -> former.life() == NodeStatus.Life.DOWN, former::describe);
         long ended = System.nanoTime();
@@ -97,10 +98,10 @@ final class ChangeOfPrimary implements AutoCloseable {
         awaitRowAfter(ended);
     }
 
-    private void switchOver() {
+    private void handOver(String call) {
         var next = cluster.others(former).getFirst();
         try {
-            next.sql("postgres", "select pg_replica.switchover('" + next + "')", LIMIT);
+            next.sql("postgres", "select pg_replica." + call, LIMIT);
         } catch (HarnessException failure) {
             // The result tells whether the switchover went on all the same.
             System.out.println(failure.getMessage());

@@ -187,13 +187,13 @@ public final class BenchCommand {
     @Command(name = "busy", mixinStandardHelpOptions = true,
             description = "The table of pauses: each change of the primary, on each layout and kind of slow storage.")
     static final class Busy extends Measurement {
-        @Option(names = "--case", split = ",", defaultValue = "crash,lost,switchover,reboot,stop",
+        @Option(names = "--case", split = ",", defaultValue = "crash,lost,switchover,failover,reboot,stop",
                 description = "${COMPLETION-CANDIDATES}")
         private List<BusySite.Case> cases;
 
-        @Option(names = "--storage", split = ",", defaultValue = "volume,cgroup,link",
+        @Option(names = "--storage", split = ",", defaultValue = "volume,cgroup,link,syncs,cpus",
                 description = "volume: busy, with a bounded queue; cgroup: busy, under a write limit; link: quiet, "
-                        + "with an archive and slow links")
+                        + "with an archive and slow links; syncs, cpus: many dirty pages, and slow syncs or busy CPUs")
         private List<Storage> storages;
 
         @Option(names = "--layout", split = ",", defaultValue = "three,witness", paramLabel = "LAYOUT",

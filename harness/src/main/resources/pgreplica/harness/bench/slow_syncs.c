@@ -1,0 +1,27 @@
+/*
+ * slow_syncs.c
+ *		Preloaded into a server: while the file FLAG exists, each sync takes MILLIS longer, as on storage that is far
+ *		away.  The throughput stays.
+ */
+#include <sys/syscall.h>
+#include <unistd.h>
+
+static int
+slowly(long call, int fd)
+{
+	if (access(FLAG, F_OK) == 0)
+		usleep(MILLIS * 1000);
+	return (int) syscall(call, fd);
+}
+
+int
+fsync(int fd)
+{
+	return slowly(SYS_fsync, fd);
+}
+
+int
+fdatasync(int fd)
+{
+	return slowly(SYS_fdatasync, fd);
+}
