@@ -53,6 +53,7 @@ def test_a_login_in_a_long_failover_goes_nowhere_near_the_frozen_primary(cluster
     assert cluster.nodes[0].logins == 1
 
 
+@pytest.mark.skipif(psycopg.__version__ < "3.2", reason="the plain driver gives up at the first host that is silent")
 def test_a_blind_login_finds_a_node_that_is_promoted_while_it_waits_for_the_former_primary(cluster, driver):
     """So does the plain driver, which tries that one first."""
     driver.connect(cluster.url())

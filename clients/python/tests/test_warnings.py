@@ -4,6 +4,7 @@ import contextlib
 import socket
 import threading
 
+import psycopg
 import pytest
 from fakes import wait_until
 
@@ -33,6 +34,7 @@ def stop(node):
             listener.shutdown(socket.SHUT_RDWR)
 
 
+@pytest.mark.skipif(psycopg.__version__ < "3.2", reason="libpq looks the names up, and knows no fake ones")
 def test_closed_ports_of_standbys_get_one_warning(cluster, names, surveyed, warnings):
     cluster.nodes[1].http, cluster.nodes[2].http = b"", b""
     surveyed(cluster.named_url())
