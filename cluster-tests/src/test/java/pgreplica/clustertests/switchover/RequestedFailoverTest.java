@@ -181,9 +181,13 @@ class RequestedFailoverTest {
             former.sql("select pg_replica.switchover('" + cluster.others(former).getLast() + "', allow_loss => true)");
             var next = cluster.awaitPrimaryOtherThan(former);
             cluster.awaitWhole();
-            Await.condition("only the name of the logical slot is left", Cluster.PRIMARY_LIMIT,
-                    () -> has(next, "subscriber") && !has(former, "subscriber"), cluster::describe);
+            var type = "select slot_type from pg_replication_slots where slot_name = 'subscriber'";
+            Await.condition("only the name of the logical slot is left", Cluster.PRIMARY_LIMIT, () -> cluster.nodes()
+                    .stream().allMatch(node -> node.sql(type).column(0).equals(List.of("physical"))),
+                    cluster::describe);
             next.sql("select pg_drop_replication_slot('subscriber')");
+            Await.condition("the name is free", Cluster.PRIMARY_LIMIT, () -> !has(former, "subscriber"),
+                    cluster::describe);
             assertThat(slotsOfOthers(next)).containsExactly(List.of("backup", "t"));
             assertThat(slotsOfOthers(former)).containsExactly(List.of("none", "t"));
 

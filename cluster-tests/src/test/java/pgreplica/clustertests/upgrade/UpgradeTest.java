@@ -125,11 +125,11 @@ class UpgradeTest {
         }
     }
 
-    /** Version 1 with and among those that know no other; version 3, which has other signatures, as soon as both do. */
+    /** Version 2 with and among those that know no other; version 3, which has other signatures, as soon as both do. */
     private static void spokeInTheMixture(Cluster cluster, Node last, long upgradedAt) {
         for (var standby : cluster.others(last)) {
-            assertThat(spoken(standby.log(), last)).as("by " + standby).containsSequence(1, 3).doesNotContainSequence(3,
-                    1);
+            assertThat(spoken(standby.log(), last)).as("by " + standby).containsSequence(2, 3).doesNotContainSequence(3,
+                    2);
             for (var other : cluster.others(last)) {
                 if (other != standby) assertThat(spoken(standby.log(), other)).contains(3);
             }
