@@ -148,9 +148,9 @@ need_java() {
     provide build $(missing_for_java)
     JAVA_HOME=$(jdk_25)
     export JAVA_HOME
-    need_maven
     # Maven's own libraries use what JDK 25 warns about; nothing of ours does.
     export MAVEN_OPTS="${MAVEN_OPTS:-} --sun-misc-unsafe-memory-access=allow -XX:+UseSerialGC -XX:TieredStopAtLevel=1"
+    need_maven
 }
 
 need_c() {
