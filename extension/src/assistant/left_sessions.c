@@ -4,6 +4,9 @@
  *
  * A session that writes gets an error.  One that only reads, listens or holds a lock would never learn
  * that there is another primary by now.  A new session is told at once that this server is read-only.
+ *
+ * A commit that waits for standbys loses its connection sooner, when a write gives up waiting for the lease.  The
+ * backend waits on, so nobody sees that commit (fence/wait.c).
  */
 #include "postgres.h"
 
@@ -12,6 +15,9 @@
 #include <signal.h>
 
 #include "access/xlog.h"
+#include "miscadmin.h"
+#include "replication/syncrep.h"
+#include "storage/proc.h"
 #include "utils/backend_status.h"
 #include "utils/timestamp.h"
 
@@ -43,13 +49,33 @@ end_those_before(TimestampTz moment)
 	return ended;
 }
 
+static void
+hang_up_on_commits(void)
+{
+	int ended = 0;
+
+	/* Sessions come first in the array. */
+	for (int i = 0; i < MaxConnections; i++)
+	{
+		volatile PGPROC *proc = &ProcGlobal->allProcs[i];
+		pid_t pid = proc->pid;
+
+		ended += pid != 0 && proc->syncRepState == SYNC_REP_WAITING && kill(pid, SIGTERM) == 0;
+	}
+	if (ended > 0)
+		ereport(LOG, (errmsg("pg_replica closes the connections of commits that wait for standbys: %d", ended),
+					  errdetail("This node refuses writes, and another one may be the primary.")));
+}
+
 void
 pgr_left_sessions_tend(void)
 {
 	static uint32 served = 0; /* the fence's count of changes when sessions were last ended */
 	static int64 closed_ms;
+	static int64 hang_up_ms; /* 0: that is done */
 	static TimestampTz closed_at;
 	uint32 changes = pg_atomic_read_u32(&pgr_fence->changes);
+	int64 now = pgr_now_ms();
 
 	if (pgr_fence_is_open())
 		closed_ms = 0;
@@ -57,8 +83,9 @@ pgr_left_sessions_tend(void)
 	{
 		closed_ms = pgr_now_ms();
 		closed_at = GetCurrentTimestamp();
+		hang_up_ms = RecoveryInProgress() ? 0 : closed_ms + pgr_fence_renewal_patience_ms();
 	}
-	else if (changes != served && pgr_now_ms() - closed_ms >= (int64) PATIENCE_IN_TIMEOUTS * pgr_election_timeout)
+	else if (changes != served && now - closed_ms >= (int64) PATIENCE_IN_TIMEOUTS * pgr_election_timeout)
 	{
 		int ended;
 
@@ -69,5 +96,14 @@ pgr_left_sessions_tend(void)
 										"pg_replica has ended %d sessions that began while this node was the primary",
 										ended, ended),
 						  errdetail("It has refused writes for a long time, and another node may be the primary.")));
+	}
+	if (closed_ms == 0 || hang_up_ms == 0)
+		return;
+	if (now < hang_up_ms)
+		pgr_assistant_turn_within(hang_up_ms - now);
+	else
+	{
+		hang_up_ms = 0;
+		hang_up_on_commits();
 	}
 }

@@ -79,6 +79,9 @@ extern bool pgr_fence_is_open(void);
 /* Whether the node worker has stalled for lack of CPU time lately.  It may then be late with the lease again. */
 extern bool pgr_fence_was_starved(void);
 
+/* So long a write waits for a lease that has run out. */
+extern int64 pgr_fence_renewal_patience_ms(void);
+
 /* While the node still leads, sessions wait for a lease that has run out.  It closes the fence when it gives up. */
 extern void pgr_fence_expect_renewal(void);
 

@@ -60,10 +60,10 @@ pgr_fence_was_starved(void)
 }
 
 /* Sessions wait longer for a starved worker, as the other nodes do (Overloads.java). */
-static int64
-renewal_patience_ns(void)
+int64
+pgr_fence_renewal_patience_ms(void)
 {
-	return (int64) pgr_election_timeout * 1000000 * (pgr_fence_was_starved() ? 5 : 1);
+	return (int64) pgr_election_timeout * (pgr_fence_was_starved() ? 5 : 1);
 }
 
 void
@@ -88,7 +88,7 @@ pgr_fence_stays_closed(void)
 {
 	uint64 deadline = pg_atomic_read_u64(&pgr_fence->deadline);
 
-	return deadline == 0 || patience_begins_ns(deadline) + renewal_patience_ns() < pgr_now_ns();
+	return deadline == 0 || patience_begins_ns(deadline) + pgr_fence_renewal_patience_ms() * 1000000 < pgr_now_ns();
 }
 
 void
@@ -175,7 +175,7 @@ static bool
 wait_for_renewal(bool interruptible)
 {
 	static uint32 wait_event = 0;
-	int64 patience = renewal_patience_ns();
+	int64 patience = pgr_fence_renewal_patience_ms() * 1000000;
 	/* After a long stall the lease is far past, and the worker needs a moment to renew it all the same. */
 	int64 least_wait = patience / 5;
 	int64 begin = pgr_now_ns();

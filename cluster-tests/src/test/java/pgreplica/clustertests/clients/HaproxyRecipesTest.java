@@ -124,6 +124,6 @@ class HaproxyRecipesTest {
         Await.condition("six connections in a row reach just " + nodes, LIMIT,
                 () -> Stream.generate(() -> Exec.attempt(psql).output().strip()).limit(6).collect(Collectors.toSet())
                         .equals(hosts),
-                clients::logs);
+                () -> Stream.generate(() -> Exec.attempt(psql).output().strip()).limit(6).toList() + clients.logs());
     }
 }

@@ -199,7 +199,7 @@ public final class PrintedClients implements AutoCloseable {
                 libraries + ":" + Path.of("target/test-classes").toAbsolutePath(),
                 "org.springframework.boot.SpringApplication", "--spring.config.location=file:" + properties,
                 "--spring.datasource.hikari.data-source-properties.sslmode=" + (measures ? "require" : "prefer"),
-                "--spring.main.sources=org.springframework.boot.autoconfigure.jdbc.DataSourceAutoConfiguration,"
+                "--spring.main.sources=org.springframework.boot.jdbc.autoconfigure.DataSourceAutoConfiguration,"
                         + SpringWriter.class.getName());
     }
 

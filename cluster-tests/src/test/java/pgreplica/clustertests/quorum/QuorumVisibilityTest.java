@@ -64,6 +64,26 @@ class QuorumVisibilityTest {
         }
     }
 
+    /** Otherwise its client would wait for the end of all sessions, ten election timeouts later. */
+    @Test
+    @Guards({P3, P11})
+    void aPrimaryThatIsCutOffHangsUpOnAWaitingCommit() throws Exception {
+        assumeTrue(Account.isRoot(), "network namespaces need root");
+        try (var cluster = Quorums.of(3).namespaces().start()) {
+            var n1 = cluster.awaitPrimary();
+            Quorums.awaitOneMind(cluster, 1, cluster.others(n1));
+            prepare(n1);
+            cluster.cutData(n1);
+            var commit = SentStatement.send(n1, "insert into doubted values (1)").awaitWaiting();
+            long mark = n1.logMark();
+            cluster.isolate(n1);
+            assertThat(commit.await()).isEqualTo(SentStatement.Outcome.UNKNOWN);
+            assertThat(n1.logSince(mark)).contains("closes the connections of commits that wait for standbys: 1");
+            assertThat(n1.sql("app", "select count(*) from doubted").single()).as("even for a superuser")
+                    .isEqualTo("0");
+        }
+    }
+
     /** The client of a commit is gone and the primary lives on: the unconfirmed commit stays invisible. */
     @Test
     @Guards(P3)
