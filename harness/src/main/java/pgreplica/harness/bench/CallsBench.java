@@ -29,7 +29,8 @@ public final class CallsBench {
     private static final List<String> QUESTIONS = List.of("select 1", "table pg_replica.overview",
             "select pg_replica.members()", "select pg_replica.status()", "select pg_replica.history()",
             "select pg_replica.check()", "select pg_replica.rules()", "select pg_replica.connection_string()",
-            "select pg_replica.url()", "select pg_replica.last_commit()", "select pg_replica.commit_token()",
+            "select pg_replica.url()", "select pg_replica.last_commit()",
+            "begin; select pg_replica.commit_token(); commit",
             "select pg_replica.restart(dry_run => true)", "select pg_replica.pause(), pg_replica.resume()",
             "call pg_replica.set('work_mem', '8MB')");
     private static final List<String> PATHS = List.of("/primary", "/replica", "/read-only", "/synchronous",
@@ -113,7 +114,9 @@ public final class CallsBench {
             String position = session.query("select pg_replica.last_commit()", LIMIT).single();
             add("wait_for()", TURN, this::cpuNanos,
                     () -> session.query("call pg_replica.wait_for('" + position + "')", LIMIT));
+            session.query("begin", LIMIT);
             String token = session.query("select pg_replica.commit_token()", LIMIT).single();
+            session.query("commit", LIMIT);
             add("was_committed()", TURN, this::cpuNanos,
                     () -> session.query("select pg_replica.was_committed('" + token + "')", LIMIT));
         }
@@ -148,17 +151,24 @@ public final class CallsBench {
         add("restart()", () -> handOver("select pg_replica.restart(all_servers => true)"));
         add("reinit(): a clone", () -> awaitRejoin(standby(), "pg_replica clones this node",
                 node -> cluster.awaitPrimary().sql("select pg_replica.reinit('" + node + "')")));
-        add("a lost primary, and its rewind", () -> awaitRejoin(cluster.awaitPrimary(), "pg_replica rewinds this node",
-                this::diverge));
+        var micros = new ArrayList<Double>();
+        while (micros.size() < runs) {
+            var former = diverged();
+            long before = cpuNanos();
+            awaitRejoin(former, "pg_replica rewinds this node", Node::start);
+            micros.add((cpuNanos() - before) / 1e3);
+        }
+        report.add(new Statistics("size " + size + ", a rewind", "us of CPU", micros));
     }
 
-    /** A checkpoint that no standby has received cannot be cut off. */
-    private void diverge(Node primary) {
+    /** Kills the primary after a checkpoint that no standby has received, and which cannot be cut off. */
+    private Node diverged() {
+        var primary = cluster.awaitPrimary();
         primary.freezeTitled("walsender");
         primary.sql("checkpoint");
         primary.kill();
         cluster.awaitPrimaryOtherThan(primary);
-        primary.start();
+        return primary;
     }
 
     private void awaitRejoin(Node node, String logged, Consumer<Node> cause) {

@@ -16,6 +16,7 @@ main(int argc, char **argv)
 {
 	pid_t process = argc == 2 ? atoi(argv[1]) : 0, reader;
 	long count = 0;
+	void *before = &count;
 	int status;
 
 	if (ptrace(PTRACE_ATTACH, process, NULL, NULL) != 0)
@@ -29,9 +30,14 @@ main(int argc, char **argv)
 	while (waitpid(-1, &status, __WALL) == process && WIFSTOPPED(status))
 	{
 		long passed = WSTOPSIG(status) == SIGTRAP || WSTOPSIG(status) == SIGSTOP ? 0 : WSTOPSIG(status);
+		siginfo_t step = {0};
 
-		if (count++ == 0)
+		if (count == 0)
 			dprintf(STDOUT_FILENO, "ready\n");
+		/* An instruction that repeats itself, as in memset(), stops after each round. */
+		(void) ptrace(PTRACE_GETSIGINFO, process, NULL, &step);
+		count += step.si_addr != before;
+		before = step.si_addr;
 		(void) ptrace(PTRACE_SINGLESTEP, process, NULL, (void *) passed);
 	}
 	printf("%ld\n", count);
