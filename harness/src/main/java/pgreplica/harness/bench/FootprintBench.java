@@ -11,6 +11,8 @@ import java.util.function.ToDoubleFunction;
 
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
+import pgreplica.harness.ClusterBuilder;
+import pgreplica.harness.Layout;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.PgInstall;
 import pgreplica.harness.run.ProcessTable;
@@ -32,23 +34,30 @@ public final class FootprintBench {
 
     private FootprintBench() {}
 
-    public static Report run(Duration span, String syncMode, String version) {
+    private static ClusterBuilder servers(Layout layout, String syncMode, String version) {
+        return Cluster.of(layout.nodes()).layout(layout).version(version).syncMode(syncMode).untraced();
+    }
+
+    public static Report run(Duration span, Layout layout, String syncMode, String version) {
         try (var idle = IdleWorker.compile(PgInstall.find(version));
-                var cluster = Cluster.of(3).version(version).syncMode(syncMode).untraced()
+                var cluster = servers(layout, syncMode, version)
                         .set("shared_preload_libraries", "pg_replica, " + idle.library()).start()) {
             var costs = measure(cluster, span);
             var report = report(span, syncMode, version);
             for (var title : OURS) add(report, title, ofTitle(costs, title));
             add(report, "all of ours, each node", together(costs));
+            for (var cost : ofTitle(costs, OURS.getFirst()))
+                add(report, cost.title() + " on " + cost.node() + ": wake-ups", "per second", List.of(cost),
+                        Cost::wakes);
             for (var title : IDLE) add(report, title, ofTitle(costs, title));
             return report;
         }
     }
 
     /** Measures a cluster of this build and one of another during the same seconds, so both meet the same noise. */
-    public static Report compare(Duration span, String syncMode, String version, Path beside) {
-        try (var ours = Cluster.of(3).version(version).syncMode(syncMode).untraced().start();
-                var theirs = Cluster.of(3).version(version).syncMode(syncMode).untraced().build(beside).start()) {
+    public static Report compare(Duration span, Layout layout, String syncMode, String version, Path beside) {
+        try (var ours = servers(layout, syncMode, version).start();
+                var theirs = servers(layout, syncMode, version).build(beside).start()) {
             ours.awaitWhole();
             theirs.awaitWhole();
             var before = look(theirs);
@@ -86,7 +95,7 @@ public final class FootprintBench {
 
     private static TreeMap<Long, Sample> look(Cluster cluster) {
         var samples = new TreeMap<Long, Sample>();
-        for (var node : cluster.nodes()) {
+        for (var node : cluster.voters()) {
             for (var title : titles()) {
                 for (long pid : node.processesTitled(title)) {
                     ProcessTable.usage(pid).ifPresent(usage -> samples.put(pid, new Sample(node, title, usage)));

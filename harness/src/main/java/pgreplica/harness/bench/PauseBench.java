@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.locks.LockSupport;
+import java.util.stream.IntStream;
 
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -19,13 +20,38 @@ import pgreplica.harness.ClusterBuilder;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 import pgreplica.harness.PlainReplication;
+import pgreplica.harness.run.Namespaces;
 
 /** The pause of the same writers in a switchover, in a crash, and when servers without the extension change roles. */
 public final class PauseBench {
     private static final Duration LIMIT = Duration.ofSeconds(60);
+    /**
+     * A node checks itself 2 s and 5 s after a start or a reload. That would take the processors from the next case.
+     */
+    private static final Duration AFTERMATH = Duration.ofSeconds(5);
 
     /** How the primary changes. The cases take turns. */
     public enum Case { switchover, crash, plain }
+
+    /**
+     * What all clusters of a measurement have in common.
+     *
+     * @param linkMegabits 0 for nodes on loopback
+     */
+    public record Plan(String version, boolean archive, int linkMegabits) {
+        private ClusterBuilder servers() {
+            var servers = Cluster.of(3).version(version);
+            if (linkMegabits > 0) servers.namespaces();
+            return archive ? servers.set("archive_mode", "on").set("archive_command", "true") : servers;
+        }
+
+        private Cluster start(ClusterBuilder servers) {
+            var cluster = servers.start();
+            if (cluster.blueprint().network() instanceof Namespaces network)
+                cluster.nodes().forEach(node -> network.limitRate(node.spec().number(), linkMegabits));
+            return cluster;
+        }
+    }
 
     private final LibpqWriters writers;
     private final Map<String, List<Double>> pauses = new LinkedHashMap<>();
@@ -35,36 +61,47 @@ public final class PauseBench {
         this.writers = writers;
     }
 
-    /** @param beside the build of another release, whose switchovers take turns, too */
-    public static Report run(List<Case> cases, int runs, String syncMode, boolean archive, String version,
-            Optional<Path> beside) {
-        var report = new Report("pause", version);
+    /** @param beside the build of another release, whose switchovers and crashes take turns, too, in besideMode */
+    public static Report run(List<Case> cases, int runs, Plan plan, String syncMode, Optional<Path> beside,
+            String besideMode) {
+        var report = new Report("pause", plan.version());
         report.condition("sync_mode", syncMode);
-        report.condition("archive", archive);
+        if (beside.isPresent()) report.condition("beside", beside.get() + " with sync_mode " + besideMode);
+        report.condition("archive", plan.archive());
+        report.condition("link in Mbit/s", plan.linkMegabits());
         report.condition("client", LibpqWriters.DESCRIPTION);
         try (var writers = new LibpqWriters();
-                var ours = servers(version, archive).syncMode(syncMode).untraced().start();
+                var ours = plan.start(plan.servers().syncMode(syncMode).untraced());
                 var other = beside.isEmpty() ? null
-                        : servers(version, archive).syncMode(syncMode).untraced().build(beside.get()).start();
+                        : plan.start(plan.servers().syncMode(besideMode).untraced().build(beside.get()));
                 var plain = !cases.contains(Case.plain) ? null
-                        : servers(version, archive).programsOf(ours).plainForComparison()
-                                .set("wal_retrieve_retry_interval", "100").start()) {
+                        : plan.start(plan.servers().programsOf(ours).plainForComparison()
+                                .set("wal_retrieve_retry_interval", "100"))) {
             if (plain != null) replicate(plain, !syncMode.equals("off"));
             var bench = new PauseBench(writers);
             for (bench.run = 1; bench.run <= runs; bench.run++) {
-                if (cases.contains(Case.switchover)) bench.switchover("switchover", ours);
-                if (other != null) bench.switchover("switchover with " + beside.get(), other);
-                if (cases.contains(Case.crash)) bench.crash("crash", ours);
+                if (cases.contains(Case.switchover)) {
+                    bench.switchover("switchover", ours);
+                    if (other != null) bench.switchover("switchover beside", other);
+                }
+                if (cases.contains(Case.crash)) {
+                    bench.crash("crash", ours);
+                    if (other != null) bench.crash("crash beside", other);
+                }
                 if (plain != null) bench.stopAndPromote(plain);
             }
             bench.pauses.forEach((what, all) -> report.add(new Statistics(what, "ms", all)));
+            for (var event : cases) bench.longerBy(event).ifPresent(report::add);
         }
         return report;
     }
 
-    private static ClusterBuilder servers(String version, boolean archive) {
-        var servers = Cluster.of(3).version(version);
-        return archive ? servers.set("archive_mode", "on").set("archive_command", "true") : servers;
+    /** The two pauses of a run had equally full segments. */
+    private Optional<Statistics> longerBy(Case event) {
+        var ours = pauses.get(event.name());
+        return Optional.ofNullable(pauses.get(event + " beside"))
+                .map(theirs -> new Statistics(event + ": longer than beside by", "%", IntStream.range(0, ours.size())
+                        .mapToObj(i -> 100 * (ours.get(i) / theirs.get(i) - 1)).toList()));
     }
 
     private static void replicate(Cluster plain, boolean synchronous) {
@@ -86,6 +123,8 @@ public final class PauseBench {
                 what + ": PostgreSQL's shutdown", this::note);
         between(lastLogged(next, "received promote request"), lastLogged(next, "promoted to timeline"),
                 what + ": PostgreSQL's promotion", this::note);
+        between(lastLogged(next, "promoted to timeline"), lastLogged(next, "writes are accepted"),
+                what + ": from then until writes are accepted", this::note);
     }
 
     private void crash(String what, Cluster cluster) {
@@ -128,6 +167,7 @@ public final class PauseBench {
     }
 
     private void measure(String what, Cluster cluster, Node primary, Runnable event) {
+        Await.staysTrue("the nodes come to rest", AFTERMATH, () -> true, () -> "");
         double pause = writers.pauseDuring(cluster, primary, event);
         note(what, pause);
         System.out.printf("run %d, %s: %.0f ms%n", run, what, pause);

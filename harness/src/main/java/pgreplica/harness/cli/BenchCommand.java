@@ -154,13 +154,21 @@ public final class BenchCommand {
         @Option(names = "--archive", description = "with archive_mode = on")
         private boolean archive;
 
+        @Option(names = "--link", paramLabel = "MBIT", defaultValue = "0",
+                description = "each node sends so many Mbit/s; needs root. By default the nodes are on loopback")
+        private int linkMegabits;
+
         @Option(names = "--beside", paramLabel = "BUILD",
-                description = "the folder build of another release, whose switchovers take turns with these cases")
+                description = "the folder build of another release, whose cluster takes turns with this one's")
         private Path beside;
+
+        @Option(names = "--beside-sync", paramLabel = "MODE", description = "its mode, if that is not as in --sync")
+        private Optional<String> besideMode = Optional.empty();
 
         @Override
         Report measure() {
-            return PauseBench.run(cases, runs, syncMode, archive, version, Optional.ofNullable(beside));
+            return PauseBench.run(cases, runs, new PauseBench.Plan(version, archive, linkMegabits), syncMode,
+                    Optional.ofNullable(beside), besideMode.orElse(syncMode));
         }
     }
 
@@ -282,11 +290,15 @@ public final class BenchCommand {
                 description = "the folder build of another release, whose cluster is measured at the same time")
         private Path beside;
 
+        @Option(names = "--layout", defaultValue = "three", paramLabel = "LAYOUT",
+                description = "three, five, witness or priority-0; the last node is the unusual one")
+        private String layout;
+
         @Override
         Report measure() {
             var span = Duration.ofSeconds(seconds);
-            return beside == null ? FootprintBench.run(span, syncMode, version)
-                    : FootprintBench.compare(span, syncMode, version, beside);
+            return beside == null ? FootprintBench.run(span, Layout.named(layout), syncMode, version)
+                    : FootprintBench.compare(span, Layout.named(layout), syncMode, version, beside);
         }
     }
 
