@@ -52,6 +52,18 @@ class AttentionTest {
     }
 
     @Test
+    void nothingGoesOnAtAWitness() {
+        var pair = new SmallCluster(3);
+        pair.inside("n3", turn -> turn.settings = SmallCluster.asWitness(turn.settings));
+        pair.run(10_000);
+        assertThat(pair.open()).contains(N1);
+        pair.done.clear();
+        pair.run(5000);
+        assertThat(pair.done).map(SmallCluster.Done::action).filteredOn(Action.WakeAt.class::isInstance).isNotEmpty()
+                .allMatch(action -> ((Action.WakeAt) action).routine());
+    }
+
+    @Test
     void aPrimaryRestsWhileItsLeaseHasLongToRun() {
         var lease = cluster.member("n1").lease;
         assertThat(last("n1").restsUntilMillis()).isEqualTo(lease - TIMEOUT / 2);
