@@ -16,7 +16,8 @@ DATA = $(patsubst $(HERE)%,%,$(wildcard $(HERE)sql/pg_replica--*.sql))
 # Each object names the headers that it was made from, in a file beside it.
 PG_CPPFLAGS = -I$(HERE)src -I$(libpq_srcdir) -MMD -MP
 # No tables of jumps: each lies in one more page that a statement would have to reach (src/base/hot.h).
-PG_CFLAGS = -Wall $(WERROR) -fno-plt -fno-jump-tables
+# Nothing replaces a function of this library, so the compiler may inline it.
+PG_CFLAGS = -Wall $(WERROR) -fno-plt -fno-jump-tables -fno-semantic-interposition
 # The library's calls of its own functions need no detour, which a process that has slept pays for in memory it must reach.
 SHLIB_LINK = -lm -Wl,-Bsymbolic
 # The postmaster loads libpq anyway, for libpqwalreceiver, so a backend has no more to inherit.

@@ -51,10 +51,11 @@ require_lease(void)
 
 /* The look here spares the work, and stops a function that would pass on what it reads in another way. */
 static PGR_HOT void
-note_data(void)
+note_data(bool seen_open)
 {
 	statement.about_data = transaction_is_about_data = true;
-	require_lease();
+	if (!seen_open)
+		require_lease();
 }
 
 static bool
@@ -65,7 +66,7 @@ is_name_of_statistics(const char *name)
 
 /* The tables behind a view are in the plan, too. */
 PGR_HOT void
-pgr_stale_note_plan(PlannedStmt *plan)
+pgr_stale_note_plan(PlannedStmt *plan, bool seen_open)
 {
 	ListCell *cell;
 
@@ -79,7 +80,7 @@ pgr_stale_note_plan(PlannedStmt *plan)
 			statement.about_node |= is_name_of_statistics(get_rel_name(entry->relid));
 		else if (entry->relid >= FirstNormalObjectId)
 		{
-			note_data();
+			note_data(seen_open);
 			return;
 		}
 	}
@@ -94,7 +95,7 @@ is_our_function(Oid function)
 }
 
 PGR_HOT void
-pgr_stale_note_function(Oid function)
+pgr_stale_note_function(Oid function, bool asks_for_data)
 {
 	if (!pgr_fence_known_as_primary)
 		return;
@@ -102,8 +103,8 @@ pgr_stale_note_function(Oid function)
 	 */
 	if (function == F_PG_ADVISORY_UNLOCK_ALL)
 		statement.about_node = true;
-	else if (pgr_fence_function_asks_for_data(function))
-		note_data();
+	else if (asks_for_data)
+		note_data(false);
 	else if (function == F_PG_RELOAD_CONF ||
 			 (function >= FirstNormalObjectId && !statement.about_data && is_our_function(function)))
 		statement.about_node = true;
@@ -116,11 +117,11 @@ pgr_stale_note_utility(Node *utility, bool of_client)
 	{
 		case T_CopyStmt:
 			if (((CopyStmt *) utility)->relation != NULL)
-				note_data();
+				note_data(false);
 			break;
 
 		case T_LockStmt:
-			note_data();
+			note_data(false);
 			break;
 
 		/* A COMMIT that succeeds tells the client that it has held its locks to the end. */

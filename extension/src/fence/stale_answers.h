@@ -8,8 +8,8 @@
 #include "nodes/plannodes.h"
 
 /* Before each of them runs, also inside of a function.  They raise an ERROR if no answer could be given. */
-extern void pgr_stale_note_plan(PlannedStmt *plan);
-extern void pgr_stale_note_function(Oid function);
+extern void pgr_stale_note_plan(PlannedStmt *plan, bool seen_open); /* the caller has just looked at the fence */
+extern void pgr_stale_note_function(Oid function, bool asks_for_data);
 extern void pgr_stale_note_utility(Node *utility, bool of_client);
 
 /* The client's statement has made a transaction durable. */
