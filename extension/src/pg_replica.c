@@ -30,7 +30,6 @@
 #include "remote/clear_nodes.h"
 #include "remote/other_cluster.h"
 #include "receiver/failover_slots.h"
-#include "receiver/first_segment.h"
 #include "receiver/gate.h"
 #include "receiver/hold.h"
 #include "receiver/incomplete_record.h"
@@ -180,7 +179,6 @@ _PG_init(void)
 
 	pgr_gate_init();
 	pgr_wal_receiver_wrap();
-	pgr_first_segment_init();
 	pgr_incomplete_record_init();
 	pgr_replay_init();
 	pgr_hold_init();

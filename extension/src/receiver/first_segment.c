@@ -1,51 +1,49 @@
 /*
  * receiver/first_segment.c
- *		A standby does not fill the first segment of a new timeline with zeros.
+ *		A standby makes the first segment of a new timeline from its own WAL.
  *
- * A new primary's commits wait until a standby has flushed that file, and the zeros
- * would take a quarter of the failover.  So "wal_init_zero" is off while the first
- * message of the timeline is written.  The file cannot be made earlier: replay would
- * take it for WAL while it still lacks the end of the old timeline.
+ * A new primary's commits wait until a standby has flushed that file.  Postgres would fill it with zeros, and then
+ * receive it from its first byte, although all before the fork is here in the older timeline's file.  So the file gets
+ * no zeros, that part is copied, and the stream begins at the page of the fork.  The WAL receiver syncs the whole file
+ * before it confirms anything in it.
+ *
+ * The file cannot be made earlier: replay would take it for WAL while it still lacks the end of the old timeline.
  */
 #include "postgres.h"
 #include "base/compat.h"
 
+#include <unistd.h>
+
 #include "access/xlog.h"
+#include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
-#include "miscadmin.h"
-#include "replication/walreceiver.h"
 
 #include "assistant/wal_room.h"
+#include "base/files.h"
 #include "receiver/first_segment.h"
 #include "settings/settings.h"
+#include "wal/fork_segment.h"
+#include "wal/timeline_history.h"
 
-static walrcv_receive_fn previous_receive;
-
-static int
-receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
+XLogRecPtr
+pgr_first_segment_make(TimeLineID timeline, XLogRecPtr asked)
 {
-	static TimeLineID begun = 0;
-	static bool lowered = false;
-	int length = previous_receive(conn, buffer, wait_fd);
-	TimeLineID replayed_on;
+	XLogSegNo segment = asked / wal_segment_size;
+	bool zeros = wal_init_zero;
+	TimeLineID parent;
+	XLogRecPtr fork;
+	char path[MAXPGPATH];
 
-	if (lowered)
-		wal_init_zero = true;
-	lowered = false;
-	if (!PgrAmWalReceiver() || length <= 0 || (*buffer)[0] != 'w' || begun == WalRcv->receiveStartTLI)
-		return length;
-	begun = WalRcv->receiveStartTLI;
-	(void) GetXLogReplayRecPtr(&replayed_on);
+	if (pgr_sync_mode == PGR_SYNC_OFF || pgr_history_read(timeline, &parent, &fork) != PGR_HISTORY_REAL ||
+		fork / wal_segment_size != segment || GetXLogReplayRecPtr(NULL) != fork)
+		return asked;
+	XLogFilePath(path, timeline, segment, wal_segment_size);
 	/* Without the zeros a full disk shows only at a write, where it is a PANIC. */
-	lowered = wal_init_zero && replayed_on < begun && pgr_sync_mode != PGR_SYNC_OFF && !pgr_wal_room_is_short(1);
-	if (lowered)
-		wal_init_zero = false;
-	return length;
-}
-
-void
-pgr_first_segment_init(void)
-{
-	previous_receive = WalReceiverFunctions->walrcv_receive;
-	WalReceiverFunctions->walrcv_receive = receive;
+	if (pgr_file_may_exist(path) || pgr_wal_room_is_short(1))
+		return asked;
+	/* An error ends this process. */
+	wal_init_zero = false;
+	close(XLogFileInit(segment, timeline));
+	wal_init_zero = zeros;
+	return pgr_segment_complete(timeline) ? (fork - 1) / XLOG_BLCKSZ * XLOG_BLCKSZ : asked;
 }

@@ -1,11 +1,13 @@
 /*
  * receiver/first_segment.h
- *		A standby does not fill the first segment of a new timeline with zeros.
+ *		A standby makes the first segment of a new timeline from its own WAL.
  */
 #ifndef PGR_FIRST_SEGMENT_H
 #define PGR_FIRST_SEGMENT_H
 
-/* In _PG_init, after pgr_wal_receiver_wrap(). */
-extern void pgr_first_segment_init(void);
+#include "access/xlogdefs.h"
+
+/* In the WAL receiver, before it asks for this timeline from this position on.  Returns the position to ask for. */
+extern XLogRecPtr pgr_first_segment_make(TimeLineID timeline, XLogRecPtr asked);
 
 #endif /* PGR_FIRST_SEGMENT_H */

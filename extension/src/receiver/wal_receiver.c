@@ -30,6 +30,7 @@
 #include "remote/query.h"
 #include "receiver/dead_stream.h"
 #include "receiver/failover_slots.h"
+#include "receiver/first_segment.h"
 #include "receiver/gate.h"
 #include "receiver/hold.h"
 #include "receiver/room.h"
@@ -452,7 +453,7 @@ gate_startstreaming(WalReceiverConn *conn, const WalRcvStreamOptions *options)
 		return (original.walrcv_startstreaming)(conn, options);
 	leave_if_closed();
 	note_fork(options->proto.physical.startpointTLI);
-	own.startpoint = first_needed(options->startpoint);
+	own.startpoint = first_needed(pgr_first_segment_make(my_timeline, options->startpoint));
 	/* Not primary_slot_name: in the cluster of another site, this node's slot has another name. */
 	if (my_upstream.slot[0] != '\0')
 		own.slotname = my_upstream.slot;

@@ -3,10 +3,10 @@
  *		The WAL segments in which a timeline left another one.
  *
  * Such a segment begins with a copy of what was written before the fork.  A
- * standby has that part on the former timeline, and yet receives it again,
- * from the first byte.  Recovery reads the file of the newest timeline that
- * is there; where that is cut short, Postgres neither starts ("according to
- * history file, WAL location ...") nor ends recovery, and the standby would
+ * standby has that part on the former timeline, and yet receives or copies it
+ * again, from the first byte.  Recovery reads the file of the newest timeline
+ * that is there; where that is cut short, Postgres neither starts ("according
+ * to history file, WAL location ...") nor ends recovery, and the standby would
  * be lost although it holds every byte.  So the part is copied from the older
  * file, as the primary did when it was promoted.
  *
@@ -37,36 +37,35 @@ reaches(int file, XLogRecPtr end)
 		   header.xlp_magic == XLOG_PAGE_MAGIC && header.xlp_pageaddr == page;
 }
 
-/* Makes the first bytes of one file those of another; true if they were not. */
+/* Makes the first bytes of one file those of another.  False: that has failed. */
 static bool
-copy_start(int whole, int part, size_t length)
+copy_start(int whole, int part, size_t length, bool *differed)
 {
-	bool differed = false;
+	static char expected[16 * XLOG_BLCKSZ], found[sizeof(expected)];
 
-	for (size_t at = 0; at < length; at += XLOG_BLCKSZ)
+	for (size_t at = 0; at < length; at += sizeof(expected))
 	{
-		char expected[XLOG_BLCKSZ], found[XLOG_BLCKSZ];
-		size_t size = Min(XLOG_BLCKSZ, length - at);
+		size_t size = Min(sizeof(expected), length - at);
 
 		if (pread(whole, expected, size, at) != (ssize_t) size)
-			break;
+			return false;
 		if (pread(part, found, size, at) == (ssize_t) size && memcmp(expected, found, size) == 0)
 			continue;
 		if (pwrite(part, expected, size, at) != (ssize_t) size)
-			break;
-		differed = true;
+			return false;
+		*differed = true;
 	}
-	return differed;
+	return true;
 }
 
-static bool
-complete(TimeLineID timeline)
+bool
+pgr_segment_complete(TimeLineID timeline)
 {
 	TimeLineID writer, older;
 	XLogRecPtr fork, older_fork;
 	int whole, part;
 	size_t length;
-	bool differed;
+	bool differed = false, copied;
 
 	if (pgr_history_read(timeline, &writer, &fork) != PGR_HISTORY_REAL)
 		return false;
@@ -78,11 +77,11 @@ complete(TimeLineID timeline)
 	while (pgr_history_read(writer, &older, &older_fork) == PGR_HISTORY_REAL && older_fork == fork)
 		writer = older;
 	whole = pgr_wal_open(writer, fork, O_RDONLY);
-	differed = whole >= 0 && reaches(whole, fork) && copy_start(whole, part, length);
+	copied = whole >= 0 && reaches(whole, fork) && copy_start(whole, part, length, &differed);
 	if (whole >= 0)
 		close(whole);
 	close(part);
-	return differed;
+	return copied && differed;
 }
 
 int
@@ -104,7 +103,7 @@ pgr_segments_complete(void)
 		}
 	/* Ancestors come first: the older file may itself be one that was cut short. */
 	for (int i = 0; i < n; i++)
-		completed += timeline[i] >= oldest && complete(timeline[i]);
+		completed += timeline[i] >= oldest && pgr_segment_complete(timeline[i]);
 	return completed;
 }
 

@@ -14,6 +14,9 @@
  */
 extern int pgr_segments_complete(void);
 
+/* The same for the segment in which this timeline began.  True: it was incomplete, and is whole now. */
+extern bool pgr_segment_complete(TimeLineID timeline);
+
 /*
  * A standby that has yet to cross a fork asks for the younger timeline's file of that segment.  A clone lacks those
  * from before its backup, and with an archive a promotion renames one to .partial.  Returns the latest fork in the

@@ -26,6 +26,8 @@ import pgreplica.harness.run.Account;
 @Tag("cluster")
 class LostTimelineTest {
     private static final int FILLED = 2_000_000;
+    /** A connection gets a login and the histories through, and not a page of WAL that is this full. */
+    private static final int PAGE_FILLED = 7_000;
     private static final int HISTORIES = 20_000;
 
     private Cluster cluster;
@@ -48,10 +50,13 @@ class LostTimelineTest {
         var former = cluster.awaitWhole().awaitPrimary();
         cluster.prepareLedger();
         Checks.beginSegment(cluster, FILLED);
+        former.sql("select pg_logical_emit_message(true, '', repeat('x', mod(8192 + " + PAGE_FILLED
+                + " - mod(pg_current_wal_insert_lsn() - '0/0', 8192), 8192)::int))");
+        cluster.others(former).forEach(standby -> Checks.awaitReceived(standby, former));
 
-        // The new timeline's first segment begins with what is here already, and nothing behind that arrives.
+        // The new timeline's first page begins with what is here already, and nothing behind that arrives.
         var standbys = cluster.others(former);
-        standbys.forEach(node -> links.toServer(node).silentAfter(FILLED / 2));
+        standbys.forEach(node -> links.toServer(node).silentAfter(PAGE_FILLED));
         int timeline = Checks.awaitStatus(former).server().orElseThrow().timeline();
         // The node with more WAL is preferred later.
         links.toServer(former).silentAfter(0);
@@ -60,7 +65,7 @@ class LostTimelineTest {
         Await.condition("a standby has the new history", Cluster.PRIMARY_LIMIT,
                 () -> standbys.stream().anyMatch(node -> streamsWithHistoryBehind(timeline, node)), cluster::describe);
         // If it still streams the old timeline, it looks for a new one only when that connection ends.
-        standbys.forEach(node -> links.toServer(node).silentAfter(FILLED / 2));
+        standbys.forEach(node -> links.toServer(node).silentAfter(PAGE_FILLED));
         var waiting = Await.value("a standby waits for the new timeline", Cluster.PRIMARY_LIMIT,
                 () -> standbys.stream().filter(node -> asksBehind(timeline, node)).findFirst(), cluster::describe);
         var lost = standbys.stream().filter(node -> node != waiting).findFirst().orElseThrow();
