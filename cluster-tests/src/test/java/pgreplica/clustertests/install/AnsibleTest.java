@@ -14,8 +14,8 @@ import org.junit.jupiter.api.Timeout;
 
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Machine;
+import pgreplica.clustertests.upgrade.Packages;
 import pgreplica.harness.Await;
-import pgreplica.harness.run.Exec;
 
 /** The role creates clusters, extends them, and changes their settings and package. */
 @Tag("cluster")
@@ -113,13 +113,13 @@ class AnsibleTest extends OnAnsibleHosts {
         assertThat(onAll("show max_connections")).containsOnly("50");
     }
 
-    /** Commits wait for a standby, in this mode. */
     private void theUpgradeStopsWithoutEncryption() throws IOException {
         var before = startTimes();
         assertThat(fails(playbook)).contains("runs without encryption; encrypt first");
         assertThat(startTimes()).isEqualTo(before);
     }
 
+    /** Commits wait for a standby, in this mode. */
     private void awaitMode(Machine node, String mode) {
         Await.condition("the mode is " + mode, LIMIT,
                 () -> sql(node, "select sync_mode, left(sync_state, 5) from pg_replica.status()")
@@ -206,17 +206,7 @@ class AnsibleTest extends OnAnsibleHosts {
 
     /** Gives the role the real package under a higher version; with a former library, if its build is named. */
     private void offerVersion(int number, String formerBuild) {
-        Exec.run(List.of("sh", "-ec", """
-                dpkg-deb --raw-extract "$5" "$1"
-                cd "$1"
-                sed -i "s/^Version: .*/&+$2/" DEBIAN/control
-                if [ -n "$3" ]; then
-                    cp "$3/pg_replica.so" usr/lib/postgresql/*/lib
-                    cp "$3/pg_replica.control" "$3"/*.sql usr/share/postgresql/*/extension
-                fi
-                dpkg-deb --build --root-owner-group -Znone . "$4/pg-replica.deb"
-                """, "sh", home.resolve("package-" + number).toString(), String.valueOf(number), formerBuild,
-                shared.resolve(release).toString(), built.toString()));
+        Packages.repack(built, number, formerBuild, shared.resolve(release).resolve("pg-replica.deb"));
     }
 
     private static String application() {
