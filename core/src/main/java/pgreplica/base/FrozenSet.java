@@ -39,6 +39,13 @@ public final class FrozenSet<E> extends AbstractSet<E> implements SortedSet<E> {
         return of(more);
     }
 
+    /** A copy of the set that lacks this element. */
+    public static <E> SortedSet<E> without(SortedSet<E> set, E element) {
+        var fewer = new TreeSet<>(set);
+        fewer.remove(element);
+        return of(fewer);
+    }
+
     @Override
     public Iterator<E> iterator() {
         return new ArrayIterator<>(elements);

@@ -6,7 +6,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.SortedSet;
-import java.util.TreeSet;
 import pgreplica.base.FrozenSet;
 import pgreplica.base.LogPosition;
 import pgreplica.base.NodeId;
@@ -54,7 +53,7 @@ public record ClusterState(Optional<Founding> founding, boolean foundingComplete
             case ClusterCommand.SetSync(var changed) -> withSync(changed);
             case ClusterCommand.SetPaused(var wanted) -> withPaused(wanted);
             case ClusterCommand.SetRemoved(var node, var gone) ->
-                withRemoved(gone ? FrozenSet.with(removed, node) : without(node));
+                withRemoved(gone ? FrozenSet.with(removed, node) : FrozenSet.without(removed, node));
             case ClusterCommand.FollowAnother(var system, var timeline) -> followAnother(system, timeline);
             case ClusterCommand.StandAlone(var highest) ->
                 withFounding(founding.map(founded -> founded.withHighest(highest)), foundingComplete)
@@ -76,12 +75,6 @@ public record ClusterState(Optional<Founding> founding, boolean foundingComplete
                         founded.nodes()).withHighest(nextTimeline()).withHighest(timeline);
         return withFounding(Optional.of(followed), foundingComplete).withAppointments(same ? appointments : List.of())
                 .withSync(SyncSet.NONE).withPaused(false).withRequired(Optional.empty()).withFollowing(Following.YES);
-    }
-
-    private SortedSet<NodeId> without(NodeId node) {
-        var rest = new TreeSet<>(removed);
-        rest.remove(node);
-        return rest;
     }
 
     /** The lowest number that no promotion has taken or may still take. */

@@ -71,15 +71,11 @@ public record SyncSet(SortedSet<Member> members, int standbys) {
     }
 
     public SyncSet with(Member member) {
-        var more = new TreeSet<>(members);
-        more.add(member);
-        return new SyncSet(more, standbys);
+        return new SyncSet(FrozenSet.with(members, member), standbys);
     }
 
     public SyncSet without(Member member) {
-        var fewer = new TreeSet<>(members);
-        fewer.remove(member);
-        return new SyncSet(fewer, standbys);
+        return new SyncSet(FrozenSet.without(members, member), standbys);
     }
 
     public SyncSet withStandbys(int number) {

@@ -58,24 +58,14 @@ public record Configuration(SortedSet<VoterId> voters, SortedSet<VoterId> learne
     }
 
     public Configuration withVoter(VoterId voter) {
-        var more = new TreeSet<>(voters);
-        more.add(voter);
-        var rest = new TreeSet<>(learners);
-        rest.remove(voter);
-        return new Configuration(more, rest);
+        return new Configuration(FrozenSet.with(voters, voter), FrozenSet.without(learners, voter));
     }
 
     public Configuration withLearner(VoterId learner) {
-        var more = new TreeSet<>(learners);
-        more.add(learner);
-        return new Configuration(voters, more);
+        return new Configuration(voters, FrozenSet.with(learners, learner));
     }
 
     public Configuration without(VoterId member) {
-        var fewerVoters = new TreeSet<>(voters);
-        fewerVoters.remove(member);
-        var fewerLearners = new TreeSet<>(learners);
-        fewerLearners.remove(member);
-        return new Configuration(fewerVoters, fewerLearners);
+        return new Configuration(FrozenSet.without(voters, member), FrozenSet.without(learners, member));
     }
 }

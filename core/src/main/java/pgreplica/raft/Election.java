@@ -6,6 +6,8 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import pgreplica.base.Division;
+import pgreplica.base.FrozenMap;
+import pgreplica.base.FrozenSet;
 import pgreplica.base.NodeId;
 import pgreplica.base.VoterId;
 
@@ -82,9 +84,7 @@ final class Election {
 
     static void onProcessGone(Turn turn, NodeId node) {
         if (!isMember(turn.state, node)) return;
-        var gone = new TreeSet<>(turn.state.gone());
-        gone.add(node);
-        turn.state = turn.state.withGone(gone);
+        turn.state = turn.state.withGone(FrozenSet.with(turn.state.gone(), node));
         boolean followed = turn.state.role() instanceof Role.Follower follower
                 && follower.leader().isPresent()
                 && follower.leader().get().node().equals(node);
@@ -304,8 +304,7 @@ final class Election {
     /** Pre-votes were won, so a refusal means that votes are split: the next round need not wait for a timeout. */
     private static void onRefusal(Turn turn, VoterId from) {
         if (!(turn.state.role() instanceof Role.Candidate asking)) return;
-        var refused = new TreeSet<>(asking.refused());
-        refused.add(from);
+        var refused = FrozenSet.with(asking.refused(), from);
         turn.state = turn.state.withRole(
                 new Role.Candidate(asking.votes(), refused, asking.release(), asking.askAgainAtMillis()));
         sealAfterOthers(turn);
@@ -323,16 +322,14 @@ final class Election {
     private static void countVote(Turn turn, VoterId from, Grant grant) {
         switch (turn.state.role()) {
             case Role.Candidate asking -> {
-                var votes = new TreeMap<>(asking.votes());
-                votes.put(from, grant);
+                var votes = FrozenMap.with(asking.votes(), from, grant);
                 turn.state = turn.state.withRole(
                         new Role.Candidate(votes, asking.refused(), asking.release(), asking.askAgainAtMillis()));
                 if (isElected(turn.state, votes)) lead(turn, votes);
                 else sealAfterOthers(turn);
             }
             case Role.Leader leader -> {
-                var grants = new TreeMap<>(leader.grants());
-                grants.put(from, grant);
+                var grants = FrozenMap.with(leader.grants(), from, grant);
                 // A majority of later members need not share a voter with those that renewed the old leases.
                 boolean sameMembers = turn.state.log().configurationIndex() < leader.firstIndex();
                 long over = sameMembers ? othersLeaseOverAt(turn.state, grants) : leader.othersLeaseOverAtMillis();

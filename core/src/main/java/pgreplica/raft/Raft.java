@@ -2,6 +2,7 @@ package pgreplica.raft;
 
 import java.util.Optional;
 import java.util.TreeSet;
+import pgreplica.base.FrozenSet;
 import pgreplica.base.Term;
 import pgreplica.base.VoterId;
 import pgreplica.base.Xorshift;
@@ -102,9 +103,7 @@ public final class Raft {
     /** A node that speaks has a process. */
     private static void heard(Turn turn, VoterId from) {
         if (!turn.state.gone().contains(from.node())) return;
-        var gone = new TreeSet<>(turn.state.gone());
-        gone.remove(from.node());
-        turn.state = turn.state.withGone(gone);
+        turn.state = turn.state.withGone(FrozenSet.without(turn.state.gone(), from.node()));
     }
 
     /** Pre-votes speak of a term that nobody has entered; only a refusal names the refusing voter's own. */
