@@ -249,18 +249,17 @@ final class OperatorCommands {
 
     private static void expire(Turn turn) {
         for (var key : turn.requests.keySet()) {
-            boolean changesSite = turn.requests.get(key).asked() instanceof Request.FollowCluster;
-            long drain = changesSite || turn.requests.get(key).asked().handsOver() ? turn.patienceMillis : 0;
+            var request = turn.requests.get(key);
+            boolean changesSite = request.asked() instanceof Request.FollowCluster;
+            long drain = changesSite || request.asked().handsOver() ? turn.patienceMillis : 0;
             // The leader may prepare the handover for a while. Without a leader nobody does.
-            if ((changesSite || turn.requests.get(key).handsOver()) && turn.raft.leader().isPresent())
+            if ((changesSite || request.handsOver()) && turn.raft.leader().isPresent())
                 drain += Stage.CHECKPOINTING.limit.millis();
-            boolean old = turn.now - turn.requests.get(key).sinceMillis()
-                    - drain > turn.settings.electionTimeoutMillis() * 8L;
+            boolean old = turn.now - request.sinceMillis() - drain > turn.settings.electionTimeoutMillis() * 8L;
             // The leader answers a restart when it ends. Other nodes take one that was not refused by now as running.
-            boolean restarts = turn.requests.get(key).asked() instanceof Request.Restart
-                    && turn.raft.leader().isPresent();
+            boolean restarts = request.asked() instanceof Request.Restart && turn.raft.leader().isPresent();
             if (old && restarts && !turn.raft.isLeader()) Requests.answer(turn, key, true, RollingRestart.RUNS);
-            else if (old && !restarts) Requests.answer(turn, key, false, lateness(turn, turn.requests.get(key)));
+            else if (old && !restarts) Requests.answer(turn, key, false, lateness(turn, request));
         }
     }
 

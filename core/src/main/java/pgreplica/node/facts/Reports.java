@@ -36,6 +36,13 @@ public final class Reports {
         return reports;
     }
 
+    /** The same reports, and that of this node. */
+    public static SortedMap<NodeId, WalReport> withOwn(Turn turn) {
+        var reports = of(turn);
+        reports.put(turn.self(), OwnData.report(turn));
+        return reports;
+    }
+
     /**
      * Whether another node has WAL of this primary's timeline that the primary lacks. A primary sends only what is on
      * its disk, so that disk was set back, and acknowledged commits may be gone from it (B12).

@@ -66,10 +66,7 @@ final class Founders {
     /** A primary takes no writes before its fork is recorded (A2), nor in quorum mode before there is a sync set. */
     private static boolean mayHaveCommits(Turn turn) {
         if (turn.settings.sync().mode() == SyncWish.Mode.QUORUM) return !turn.cluster.sync().members().isEmpty();
-        for (var appointment : turn.cluster.appointments()) {
-            if (appointment.fork().isPresent()) return true;
-        }
-        return false;
+        return turn.cluster.lastServing().isPresent();
     }
 
     private static boolean isMajority(Turn turn, int nodes) {

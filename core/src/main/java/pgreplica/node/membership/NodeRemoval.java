@@ -68,9 +68,7 @@ public final class NodeRemoval {
         for (var voter : turn.raft.configuration().voters()) {
             if (voter.node().equals(node) || turn.cluster.removed().contains(voter.node())) continue;
             rest++;
-            boolean there = voter.node().equals(turn.self())
-                    || turn.peer(voter.node()).isFresh(turn.now, turn.settings.electionTimeoutMillis());
-            if (there) answering++;
+            if (Membership.answers(turn, voter.node())) answering++;
         }
         return answering > Division.quotient(rest, 2) ? Copies.whyNeeded(turn, node)
                 : Optional.of("only " + answering + " of the " + rest + " others answer, which is no majority of them");

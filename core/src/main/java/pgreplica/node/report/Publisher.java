@@ -12,6 +12,7 @@ import pgreplica.cluster.ChangeCause;
 import pgreplica.failover.Rule;
 import pgreplica.instance.DataCondition;
 import pgreplica.instance.Observation.Phase;
+import pgreplica.node.facts.Candidates;
 import pgreplica.node.facts.FollowedCluster;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OwnStatus;
@@ -189,8 +190,7 @@ public final class Publisher {
             row.add(replayLagBytes(turn, node));
             row.add(Overview.attention(turn, node, member.getLast(), verdict.notes().getOrDefault(node, "")));
             // Only the HTTP port shows the zone: the SQL function is released, and gets no more columns.
-            row.add(node.equals(turn.self()) ? turn.server.zone()
-                    : turn.peer(node).status().map(NodeStatus::zone).orElse(""));
+            row.add(Candidates.zoneOf(turn, node));
             judged.add(List.copyOf(row));
         }
         return List.copyOf(judged);

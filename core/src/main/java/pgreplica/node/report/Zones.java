@@ -5,11 +5,11 @@ import java.util.List;
 import java.util.Optional;
 import java.util.TreeMap;
 import pgreplica.base.NodeId;
+import pgreplica.node.facts.Candidates;
 import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.Quorum;
 import pgreplica.node.facts.Texts;
-import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.state.Turn;
 
 /** The row of {@code check()} that says what the loss of one zone would cost. */
@@ -24,8 +24,7 @@ final class Zones {
         int named = 0;
         for (var voter : voters) {
             var node = voter.node();
-            String zone = node.equals(turn.self()) ? turn.server.zone()
-                    : turn.peer(node).status().map(NodeStatus::zone).orElse("");
+            String zone = Candidates.zoneOf(turn, node);
             if (zone.isEmpty()) continue;
             for (var known : zones.keySet()) {
                 if (known.equalsIgnoreCase(zone)) zone = known;

@@ -4,6 +4,7 @@ import java.util.Optional;
 import pgreplica.base.NodeId;
 import pgreplica.cluster.ClusterCommand;
 import pgreplica.instance.DataCondition;
+import pgreplica.node.facts.Membership;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.OwnStatus;
@@ -53,9 +54,7 @@ public final class Copies {
 
     private static boolean hasData(Turn turn, NodeId node) {
         if (node.equals(turn.self())) return OwnData.condition(turn) == DataCondition.OURS;
-        var peer = turn.peer(node);
-        return peer.isFresh(turn.now, turn.settings.electionTimeoutMillis())
-                && peer.status().get().data() == DataCondition.OURS;
+        return Membership.answers(turn, node) && turn.peer(node).status().get().data() == DataCondition.OURS;
     }
 
     private static boolean keepsData(Turn turn, NodeId node) {

@@ -2,7 +2,6 @@ package pgreplica.node.server;
 
 import java.util.ArrayList;
 import java.util.List;
-import pgreplica.base.Division;
 import pgreplica.base.Lsn;
 import pgreplica.instance.Observation;
 import pgreplica.node.facts.Membership;
@@ -28,7 +27,7 @@ public final class SlotsOfNodes {
         boolean due = turn.now - turn.slots.atMillis() >= interval;
         if (!due && !turn.factsChanged()) return;
         var slots = new ArrayList<Slot>();
-        int majority = (int) Division.quotient(turn.raft.configuration().voters().size(), 2) + 1;
+        int majority = turn.raft.configuration().majority();
         var names = new ArrayList<String>();
         for (var listed : turn.settings.listed()) {
             var node = listed.node();

@@ -114,8 +114,7 @@ public final class SyncSetting {
         if (!waits || last.isEmpty() || !turn.knowsWhatWasDecided() || !turn.applied.term().equals(turn.term()))
             return Lsn.ZERO;
         var timeline = last.get().timeline();
-        var reports = Reports.of(turn);
-        reports.put(turn.self(), OwnData.report(turn));
+        var reports = Reports.withOwn(turn);
         var ends = new ArrayList<Lsn>();
         for (var member : sync.members()) {
             var report = reports.getOrDefault(member.node(), Candidates.NO_REPORT);

@@ -59,9 +59,6 @@ public final class WalRoom {
         // A standby that is about as far behind cannot stand in: it has lost its own slot, or is the next to.
         long mostLagBytes = Division.quotient(kept.bytes(), 2);
         if (!Primary.servesHere(turn) || Copies.commitsGoOnWithout(turn, node, mostLagBytes)) return false;
-        for (var member : turn.cluster.sync().members()) {
-            if (member.node().equals(node)) return true;
-        }
-        return false;
+        return turn.cluster.sync().hasNode(node);
     }
 }

@@ -196,7 +196,7 @@ public final class Turn {
      * Whether the host has to be told where the nodes are: the list has changed, or this node has just become a member.
      */
     public boolean listChanged() {
-        return settings.listed() != before.settings().listed() || isMember() && before.cluster().founding().isEmpty();
+        return settings.listed() != before.settings().listed() || becameMember();
     }
 
     public void act(Action action) {
