@@ -4,21 +4,12 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import pgreplica.base.NodeId;
+import pgreplica.node.message.Settings;
 import pgreplica.node.message.Settings.ListedNode;
 
-/** A list of nodes as one text, as a status has it. */
+/** Reads the list of nodes in a status, which {@link Settings#listText} has made. */
 final class NodeListText {
     private NodeListText() {}
-
-    static String of(List<ListedNode> nodes) {
-        var text = new StringBuilder();
-        for (var node : nodes) {
-            if (!text.isEmpty()) text.append(',');
-            text.append(node.node()).append('=').append(node.host()).append(':').append(node.port()).append('/')
-                    .append(node.raftPort());
-        }
-        return text.toString();
-    }
 
     /** Parses a list of nodes, and leaves out malformed entries. */
     static List<ListedNode> read(String text) {

@@ -5,6 +5,7 @@ import pgreplica.cluster.ClusterCommand;
 import pgreplica.cluster.ClusterState;
 import pgreplica.instance.WalReport;
 import pgreplica.raft.Attachment;
+import pgreplica.raft.Ballot;
 import pgreplica.raft.Command;
 import pgreplica.raft.Configuration;
 import pgreplica.raft.Entry;
@@ -91,6 +92,12 @@ final class RaftCodec {
             case 8 -> new Message.TimeoutNow(term, in.optional(RaftCodec::readRelease));
             default -> throw new Malformed("unknown Raft message " + tag);
         };
+    }
+
+    static void writeBallot(ByteWriter out, Ballot ballot) {
+        Words.writeTerm(out, ballot.term());
+        out.optional(ballot.votedFor(), Words::writeVoter);
+        out.i64(ballot.promisedMillis());
     }
 
     static void writeEntry(ByteWriter out, Entry entry) {

@@ -1,6 +1,5 @@
 package pgreplica.codec;
 
-import pgreplica.raft.Ballot;
 import pgreplica.raft.Grant;
 import pgreplica.raft.Handover;
 import pgreplica.raft.Log;
@@ -19,7 +18,7 @@ final class RaftStateCodec {
     static void write(ByteWriter out, RaftState state) {
         Words.writeVoter(out, state.self());
         writeSettings(out, state.settings());
-        writeBallot(out, state.ballot());
+        RaftCodec.writeBallot(out, state.ballot());
         writeLog(out, state.log());
         out.i64(state.commitIndex());
         writeRole(out, state.role());
@@ -37,12 +36,6 @@ final class RaftStateCodec {
         out.i64(settings.promiseMillis());
         out.i64(settings.silenceMillis());
         out.i64(settings.votingMillis());
-    }
-
-    private static void writeBallot(ByteWriter out, Ballot ballot) {
-        Words.writeTerm(out, ballot.term());
-        out.optional(ballot.votedFor(), Words::writeVoter);
-        out.i64(ballot.promisedMillis());
     }
 
     private static void writeLog(ByteWriter out, Log log) {

@@ -1,6 +1,5 @@
 package pgreplica.codec;
 
-import java.util.Optional;
 import pgreplica.base.InvariantViolation;
 import pgreplica.base.Lsn;
 import pgreplica.base.Timeline;
@@ -28,24 +27,13 @@ final class SmallFiles {
         var out = new ByteWriter(128);
         out.u8(VERSION);
         Words.writeVoter(out, self);
-        Words.writeTerm(out, ballot.term());
-        out.optional(ballot.votedFor(), Words::writeVoter);
-        out.i64(ballot.promisedMillis());
+        RaftCodec.writeBallot(out, ballot);
         return out.seal().toBytes();
     }
 
     static BallotFile ballotOf(byte[] content) {
-        try {
-            var in = opened(BALLOT, content);
-            var self = Words.readVoter(in);
-            var term = Words.readTerm(in);
-            Optional<VoterId> votedFor = in.optional(Words::readVoter);
-            long promisedMillis = in.notNegative();
-            in.finish();
-            return new BallotFile(self, new Ballot(term, votedFor, promisedMillis));
-        } catch (Malformed | InvariantViolation damaged) {
-            throw new DamagedState(BALLOT, damaged.getMessage());
-        }
+        return read(BALLOT, content, in -> new BallotFile(Words.readVoter(in),
+                new Ballot(Words.readTerm(in), in.optional(Words::readVoter), in.notNegative())));
     }
 
     static byte[] instanceBytes(InstanceRecord record) {
@@ -56,14 +44,7 @@ final class SmallFiles {
     }
 
     static InstanceRecord instanceOf(byte[] content) {
-        try {
-            var in = opened(INSTANCE, content);
-            var record = InstanceCodec.readRecord(in);
-            in.finish();
-            return record;
-        } catch (Malformed | InvariantViolation damaged) {
-            throw new DamagedState(INSTANCE, damaged.getMessage());
-        }
+        return read(INSTANCE, content, InstanceCodec::readRecord);
     }
 
     static byte[] floorBytes(Action.NoteFloor floor) {
@@ -79,19 +60,19 @@ final class SmallFiles {
     static Action.NoteFloor floorOf(byte[] content) {
         if (content.length == CUT_FLOOR_BYTES && new ByteReader(content).skip(1).u32() > Lineage.LONGEST)
             return new Action.NoteFloor(DataIdentity.NONE, Timeline.NONE, Lsn.ZERO);
-        try {
-            var in = opened(FLOOR, content);
-            var floor = new Action.NoteFloor(InstanceCodec.readIdentity(in), Words.readTimeline(in), Words.readLsn(in));
-            in.finish();
-            return floor;
-        } catch (Malformed | InvariantViolation damaged) {
-            throw new DamagedState(FLOOR, damaged.getMessage());
-        }
+        return read(FLOOR, content,
+                in -> new Action.NoteFloor(InstanceCodec.readIdentity(in), Words.readTimeline(in), Words.readLsn(in)));
     }
 
-    private static ByteReader opened(String name, byte[] content) {
-        var body = ByteReader.sealed(content);
-        NewerRelease.check(name, body.u8(), VERSION);
-        return body;
+    private static <T> T read(String name, byte[] content, ByteReader.Reading<T> fields) {
+        try {
+            var in = ByteReader.sealed(content);
+            NewerRelease.check(name, in.u8(), VERSION);
+            var value = fields.read(in);
+            in.finish();
+            return value;
+        } catch (Malformed | InvariantViolation damaged) {
+            throw new DamagedState(name, damaged.getMessage());
+        }
     }
 }

@@ -4,7 +4,6 @@ import java.util.List;
 import pgreplica.instance.Gate;
 import pgreplica.node.message.Request;
 import pgreplica.node.message.Settings;
-import pgreplica.node.message.Settings.ListedNode;
 import pgreplica.node.state.Leadership;
 import pgreplica.node.state.Leaving;
 import pgreplica.node.state.NodeState;
@@ -139,7 +138,7 @@ final class StateCodec {
 
     private static void writeSettings(ByteWriter out, Settings settings) {
         Words.writeNode(out, settings.self());
-        out.list(settings.listed(), StateCodec::writeListed);
+        out.list(settings.listed(), HostEventCodec::writeListed);
         out.u32(settings.electionTimeoutMillis());
         out.u32(settings.priority());
         out.u32(settings.crashRestartGraceMillis());
@@ -151,13 +150,6 @@ final class StateCodec {
         HostEventCodec.writeCollation(out, settings.collation());
         out.bool(settings.beforeStart());
         out.i64(settings.wallClockOffsetMillis());
-    }
-
-    private static void writeListed(ByteWriter out, ListedNode node) {
-        Words.writeNode(out, node.node());
-        out.str(node.host());
-        out.u32(node.port());
-        out.u32(node.raftPort());
     }
 
     private static void writeSyncUse(ByteWriter out, SyncUse sync) {

@@ -15,8 +15,7 @@ public enum ChangeCause {
     RESTART("restart"), CRASH("crash"), SILENT_HOST("silent host"), ILL_HEALTH("ill health"),
     UNREACHABLE("unreachable"), UNKNOWN("unknown");
 
-    private static final List<ChangeCause> ALL = List.of(FOUNDING, PROMOTE_CLUSTER, SWITCHOVER, STOP, RESTART, CRASH,
-            SILENT_HOST, ILL_HEALTH, UNREACHABLE, UNKNOWN);
+    private static final List<ChangeCause> ALL = List.of(values());
 
     private final String words;
 

@@ -92,12 +92,13 @@ public record Settings(NodeId self, List<ListedNode> listed, int electionTimeout
         return Optional.empty();
     }
 
-    /** A list of nodes as {@code pg_replica.nodes} has it. */
+    /** A list of nodes as {@code pg_replica.nodes} has it, and as a status carries it to other nodes. */
     public static String listText(List<ListedNode> nodes) {
         var text = new StringBuilder();
         for (var node : nodes) {
             if (!text.isEmpty()) text.append(',');
-            text.append(node.node() + "=" + node.address() + "/" + node.raftPort());
+            text.append(node.node()).append('=').append(node.host()).append(':').append(node.port()).append('/')
+                    .append(node.raftPort());
         }
         return text.toString();
     }
