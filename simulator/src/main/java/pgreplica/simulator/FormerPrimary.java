@@ -1,6 +1,7 @@
 package pgreplica.simulator;
 
 import pgreplica.base.Timeline;
+import pgreplica.instance.CloneMethod;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.Event.Work;
@@ -64,7 +65,8 @@ final class FormerPrimary {
         answered = true;
         if (!rewinds) return;
         waits = false;
-        var ordered = new Action.Restart(true, answer.work(), answer.source(), "", answer.identity(), answer.why());
+        var ordered = new Action.Restart(true, answer.work(), answer.source(), "", answer.identity(), answer.why(),
+                CloneMethod.BESIDE);
         postgres.startWith(ordered, dice.between(1, 20));
     }
 }

@@ -2,6 +2,7 @@ package pgreplica.simulator;
 
 import java.util.Optional;
 import pgreplica.base.NodeId;
+import pgreplica.instance.CloneMethod;
 import pgreplica.instance.DataIdentity;
 import pgreplica.instance.Observation.Phase;
 import pgreplica.node.message.Action;
@@ -103,8 +104,8 @@ final class RejoinWork {
         }
         var ordered = data.unfinishedWork.get();
         if (next.work() != ordered.work() && reached == Reached.HALF_REWOUND) reached = Reached.ASIDE;
-        data.unfinishedWork = Optional
-                .of(new Action.Restart(true, next.work(), next.source(), "", ordered.identity(), ordered.why()));
+        data.unfinishedWork = Optional.of(new Action.Restart(true, next.work(), next.source(), "", ordered.identity(),
+                ordered.why(), CloneMethod.BESIDE));
         failures = next.failures();
         refusals = next.refusals();
         postgres.later(next.afterMillis() + 1, () -> attempt(postgres.startNumber()));

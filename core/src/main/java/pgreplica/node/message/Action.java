@@ -61,14 +61,9 @@ public sealed interface Action {
      */
     record Restart(boolean immediate, Event.Work work, String source, String standby, DataIdentity identity, String why,
             CloneMethod method) implements Plain {
-        public Restart(boolean immediate, Event.Work work, String source, String standby, DataIdentity identity,
-                String why) {
-            this(immediate, work, source, standby, identity, why, CloneMethod.BESIDE);
-        }
-
         /** The server starts again with the data that it has. */
         public static Restart of(boolean immediate, String why) {
-            return new Restart(immediate, Event.Work.NONE, "", "", DataIdentity.NONE, why);
+            return new Restart(immediate, Event.Work.NONE, "", "", DataIdentity.NONE, why, CloneMethod.BESIDE);
         }
     }
 
