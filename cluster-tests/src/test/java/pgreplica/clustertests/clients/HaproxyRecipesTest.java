@@ -7,8 +7,6 @@ import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.util.List;
-import java.util.Set;
-import java.util.function.Supplier;
 import java.util.Map;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -123,11 +121,9 @@ class HaproxyRecipesTest {
     private static void awaitServedBy(String url, List<Node> nodes, PrintedClients clients) {
         var hosts = nodes.stream().map(node -> node.spec().host()).collect(Collectors.toSet());
         var psql = nodes.getFirst().command("psql", "-XAt", url, "-c", "select inet_server_addr()");
-        // With root's home, which it cannot read, libpq would give TLS up and connect a second time.
-        Supplier<List<String>> six = () -> Stream
-                .generate(() -> Exec.attempt(psql, Map.of("HOME", "/nonexistent"), "").output().strip()).limit(6)
-                .toList();
         Await.condition("six connections in a row reach just " + nodes, LIMIT,
-                () -> Set.copyOf(six.get()).equals(hosts), () -> six.get() + clients.logs());
+                () -> Stream.generate(() -> Exec.attempt(psql).output().strip()).limit(6).collect(Collectors.toSet())
+                        .equals(hosts),
+                () -> Stream.generate(() -> Exec.attempt(psql).output().strip()).limit(6).toList() + clients.logs());
     }
 }

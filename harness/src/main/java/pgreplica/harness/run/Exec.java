@@ -78,6 +78,8 @@ public final class Exec {
     public static ProcessBuilder builder(List<String> command, Map<String, String> environment) {
         var builder = new ProcessBuilder(command).directory(Path.of("/").toFile());
         builder.environment().keySet().removeIf(name -> name.startsWith("PG") || name.startsWith("LC_"));
+        // If libpq cannot read the home directory, as another user cannot read root's, it gives TLS up.
+        if (command.contains("setpriv")) builder.environment().remove("HOME");
         builder.environment().put("LANG", "C.UTF-8");
         builder.environment().putAll(environment);
         return builder;
