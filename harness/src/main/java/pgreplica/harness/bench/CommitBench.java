@@ -8,7 +8,8 @@ import pgreplica.harness.PlainReplication;
 
 /**
  * Measures what a commit costs with sync_mode = quorum, beside three servers without the extension whose primary waits
- * for ANY 1 (*), as one sets it up by hand.
+ * for ANY 1 (*) and encrypts its streams, as one sets it up by hand. Beside servers that do neither, it measures what
+ * the safe defaults cost.
  */
 public final class CommitBench {
     private CommitBench() {}
@@ -16,13 +17,15 @@ public final class CommitBench {
     /**
      * With {@code control} both sides are servers without the extension, which shows how much the method itself strays.
      *
-     * @param pairs of turns, at each start of both clusters
+     * @param pairs  of turns, at each start of both clusters
+     * @param unsafe the plain servers wait for no standby, and stream in clear text
      */
-    public static Report run(int starts, int pairs, String syncMode, boolean control, String version) {
-        var sides = new SideBySide(List.of(control ? "control" : syncMode, "plain ANY 1 (*)"), pairs);
+    public static Report run(int starts, int pairs, String syncMode, boolean unsafe, boolean control, String version) {
+        var sides = new SideBySide(
+                List.of(control ? "control" : syncMode, unsafe ? "plain asynchronous" : "plain ANY 1 (*)"), pairs);
         for (int start = 1; start <= starts; start++) {
             System.err.println("== start " + start + " of " + starts);
-            compare(sides, syncMode, control, version);
+            compare(sides, syncMode, unsafe, control, version);
         }
         var report = new Report("commit", version);
         report.condition("load", "one INSERT of one row for each transaction, " + SideBySide.conditions(starts));
@@ -30,10 +33,11 @@ public final class CommitBench {
         return report;
     }
 
-    private static void compare(SideBySide sides, String syncMode, boolean control, String version) {
-        try (var first = control ? plain(Cluster.of(3).version(version))
+    private static void compare(SideBySide sides, String syncMode, boolean unsafe, boolean control, String version) {
+        try (var first = control ? plain(Cluster.of(3).version(version), unsafe)
                 : Cluster.of(3).version(version).syncMode(syncMode).untraced().start();
-                var second = plain(Cluster.of(3).programsOf(first))) {
+                var second = plain(unsafe || control ? Cluster.of(3).programsOf(first) : encryptedLike(first),
+                        unsafe)) {
             var primaries = List.of(control ? first.nodes().getFirst() : first.awaitPrimary(),
                     second.nodes().getFirst());
             primaries.forEach(primary -> primary.sql("create table commits (i int)"));
@@ -43,10 +47,18 @@ public final class CommitBench {
         }
     }
 
-    private static Cluster plain(ClusterBuilder servers) {
+    private static ClusterBuilder encryptedLike(Cluster ours) {
+        String certificate = ours.awaitPrimary().sql("show ssl_cert_file").single();
+        return Cluster.of(3).programsOf(ours).set("ssl", "on").set("ssl_cert_file", certificate).set("ssl_key_file",
+                certificate);
+    }
+
+    private static Cluster plain(ClusterBuilder servers, boolean unsafe) {
         var cluster = servers.plainForComparison().start();
         try {
-            PlainReplication.setUp(cluster, 1);
+            var primary = cluster.nodes().getFirst();
+            if (unsafe) cluster.others(primary).forEach(standby -> PlainReplication.clone(primary, standby));
+            else PlainReplication.setUp(cluster, 1);
             return cluster;
         } catch (RuntimeException failure) {
             cluster.close();

@@ -329,12 +329,15 @@ public final class BenchCommand {
                 + "place of the plain servers; then packets and reads on standbys are measured, too")
         private Path beside;
 
+        @Option(names = "--unsafe", description = "the plain servers wait for no standby, and stream in clear text")
+        private boolean unsafe;
+
         @Option(names = "--nodes", paramLabel = "N", defaultValue = "3", description = "with --beside")
         private int nodes;
 
         @Override
         Report measure() {
-            return beside == null ? CommitBench.run(starts, pairs, syncMode, control, version)
+            return beside == null ? CommitBench.run(starts, pairs, syncMode, unsafe, control, version)
                     : StandbyBench.run(starts, pairs, nodes, syncMode, beside, control, version);
         }
     }
