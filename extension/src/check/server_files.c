@@ -20,7 +20,7 @@
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "storage/bufmgr.h"
-#include "storage/lmgr.h"
+#include "storage/lock.h"
 #include "utils/builtins.h"
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
@@ -159,16 +159,21 @@ may_have_open_changes(Page page)
 }
 
 /*
- * A number that changes with this database's pg_extension, and costs no process: the LSN of its page.  Where the table
- * has outgrown one page or its first file, the number is always new.  The lock keeps DROP DATABASE out.
+ * Adds a number that changes with this database's pg_extension, and costs no process: the LSN of its page.  Where the
+ * table has outgrown one page or its first file, the number is always new.  The lock keeps DROP DATABASE out.
+ *
+ * False: the database is being dropped, moved or renamed.  To wait for that with a snapshot would hold up VACUUM.
  */
-static uint64
-state_of_extensions(Oid database, Oid tablespace)
+static bool
+add_state_of_extensions(uint64 *all, Oid database, Oid tablespace)
 {
 	uint64 state = (uint64) pgr_now_ms();
 	struct stat file;
+	LOCKTAG lock;
 
-	LockSharedObject(DatabaseRelationId, database, 0, AccessShareLock);
+	SET_LOCKTAG_OBJECT(lock, InvalidOid, DatabaseRelationId, database, 0);
+	if (LockAcquire(&lock, AccessShareLock, false, true) == LOCKACQUIRE_NOT_AVAIL)
+		return false;
 	if (stat(psprintf("%s/%u", GetDatabasePath(database, tablespace), ExtensionRelationId), &file) == 0 &&
 		file.st_size == BLCKSZ)
 	{
@@ -180,8 +185,9 @@ state_of_extensions(Oid database, Oid tablespace)
 			state = BufferGetLSNAtomic(page);
 		UnlockReleaseBuffer(page);
 	}
-	UnlockSharedObject(DatabaseRelationId, database, 0, AccessShareLock);
-	return hash_combine64(database, state);
+	LockRelease(&lock, AccessShareLock, false);
+	*all = hash_combine64(*all, hash_combine64(database, state));
+	return true;
 }
 
 static bool
@@ -228,7 +234,7 @@ pgr_server_files_tell(bool look_into_databases)
 	{
 		databases[row] = atooid(value_at(row, 1));
 		if (look_into_databases)
-			state = hash_combine64(state, state_of_extensions(databases[row], atooid(value_at(row, 2))));
+			look_into_databases = add_state_of_extensions(&state, databases[row], atooid(value_at(row, 2)));
 	}
 	pgr_session_transaction_end();
 	MemoryContextSwitchTo(context);

@@ -48,11 +48,42 @@ class GrowthTest {
                 use(node, session, page, 300);
                 failOver(cluster, 4);
                 use(node, session, page, 1);
-                var after = sizes(node, session);
-                before.forEach((process, size) -> {
-                    assertThat(after.get(process).kib() - size.kib()).as("kB more in " + process).isLessThan(300);
-                    assertThat(after.get(process).files() - size.files()).as("files of " + process).isLessThan(4);
-                });
+                assertNoGrowth(before, sizes(node, session));
+            }
+        }
+    }
+
+    @Test
+    @Guards(P10)
+    @Tag("turn")
+    void noProcessOfThePrimaryGrowsWithCalls() throws Exception {
+        try (var cluster = Cluster.of(3).untraced().create()) {
+            HealthPorts.give(cluster);
+            cluster.startAll();
+            var primary = cluster.awaitWhole().awaitPrimary();
+            primary.sql("create extension if not exists pg_replica");
+            try (var session = Session.open(primary.superuser("postgres"), LIMIT)) {
+                command(session, 100);
+                var before = sizes(primary, session);
+                command(session, 300);
+                assertNoGrowth(before, sizes(primary, session));
+            }
+        }
+    }
+
+    /** An open snapshot would keep VACUUM from removing rows for as long as the lock is held. */
+    @Test
+    @Guards(P10)
+    @Tag("turn")
+    void theCheckDoesNotWaitForALockedDatabase() throws Exception {
+        try (var cluster = Cluster.of(1).create()) {
+            var overview = URI.create(HealthPorts.give(cluster).getFirst()).resolve("/overview");
+            cluster.startAll();
+            var node = cluster.awaitPrimary();
+            try (var holder = Session.open(node.superuser("postgres"), LIMIT)) {
+                holder.query("begin; alter database app rename to shop", LIMIT);
+                node.sql("select pg_reload_conf()");
+                awaitThoroughCheck(overview);
             }
         }
     }
@@ -113,6 +144,30 @@ class GrowthTest {
             Await.condition("the assistant has woken", LIMIT,
                     () -> ProcessTable.usage(assistant).orElseThrow().wakes() > wakes, node::describe);
         }
+    }
+
+    private static void command(Session session, int times) throws Exception {
+        for (int i = 0; i < times; i++) {
+            session.query("begin", LIMIT);
+            var token = session.query("select pg_replica.commit_token()", LIMIT).single();
+            session.query("commit", LIMIT);
+            var position = session.query("select pg_replica.last_commit()", LIMIT).single();
+            session.query("call pg_replica.wait_for('" + position + "')", LIMIT);
+            for (var call : List.of("was_committed('" + token + "')", "pause()", "resume()", "connection_string()"))
+                session.query("select pg_replica." + call, LIMIT);
+            session.query("table pg_replica.overview", LIMIT);
+            // These log in to the other nodes.
+            if (i % 10 != 0) continue;
+            session.query("select pg_replica.check()", LIMIT);
+            session.query("call pg_replica.set('work_mem', '" + (4096 + i) + "kB')", LIMIT);
+        }
+    }
+
+    private static void assertNoGrowth(Map<String, Size> before, Map<String, Size> after) {
+        before.forEach((process, size) -> {
+            assertThat(after.get(process).kib() - size.kib()).as("kB more in " + process).isLessThan(300);
+            assertThat(after.get(process).files() - size.files()).as("files of " + process).isLessThan(4);
+        });
     }
 
     private static String get(URI address) {
