@@ -66,6 +66,16 @@ former_clients() {
     replay_kept_traces "$work/traces"
 }
 
+# The applications that ./dev bench calls runs. The race detector would be most of what Go costs.
+prepare_callers() {
+    export PGREPLICA_CALLERS=$BUILD/clients
+    fetch_node_package "$PGREPLICA_CALLERS/node" || die "the case libraries needs Node.js 26"
+    need_python || die "the case libraries needs Python from conda-forge: install micromamba"
+    export PGREPLICA_PYTHON=$PYTHON
+    (need_go && GOFLAGS=-buildvcs=false go -C clients/go build -o "$PGREPLICA_CALLERS/" ./internal/caller) ||
+        die "the case libraries needs Go from conda-forge, and root to fetch pgx"
+}
+
 clients() {
     local work=$BUILD/clients drivers=$SERVERS/drivers/run properties=("-Dpgreplica.rounds=${ROUNDS:-1}")
     mkdir -p "$work"

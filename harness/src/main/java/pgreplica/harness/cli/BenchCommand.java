@@ -236,10 +236,10 @@ public final class BenchCommand {
     }
 
     @Command(name = "calls", mixinStandardHelpOptions = true,
-            description = "The CPU time of SQL functions, HTTP paths, a clone and a rewind, at several sizes.")
+            description = "The CPU time of each SQL function, HTTP path and client library, at several sizes.")
     static final class Calls extends Measurement {
-        @Option(names = "--case", split = ",", defaultValue = "read,sql,http,acts",
-                description = "${COMPLETION-CANDIDATES}")
+        @Option(names = "--case", split = ",", defaultValue = "read,sql,http,crowd,acts,install,disasters,libraries",
+                description = "${COMPLETION-CANDIDATES}; by default all but the last, which waits for minutes")
         private List<CallsBench.Part> parts;
 
         @Option(names = "--size", split = ",", defaultValue = "1,10", description = "times the usual size")
@@ -248,9 +248,13 @@ public final class BenchCommand {
         @Option(names = "--runs", paramLabel = "N", defaultValue = "3")
         private int runs;
 
+        @Option(names = "--beside", paramLabel = "BUILD",
+                description = "the folder build of another release, whose cluster takes turns with this one's")
+        private Path beside;
+
         @Override
         Report measure() {
-            return CallsBench.run(parts, sizes, runs, version);
+            return CallsBench.run(parts, sizes, runs, version, Optional.ofNullable(beside));
         }
     }
 
