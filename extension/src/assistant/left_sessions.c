@@ -23,6 +23,7 @@
 
 #include "assistant/assistant.h"
 #include "base/clock.h"
+#include "fence/drain.h"
 #include "fence/fence.h"
 #include "settings/settings.h"
 
@@ -76,6 +77,7 @@ pgr_left_sessions_tend(void)
 	static TimestampTz closed_at;
 	uint32 changes = pg_atomic_read_u32(&pgr_fence->changes);
 	int64 now = pgr_now_ms();
+	bool may_go_on = pgr_drain_is_set(); /* a switchover can be given up, and then opens the fence first */
 
 	if (pgr_fence_is_open())
 		closed_ms = 0;
@@ -97,7 +99,7 @@ pgr_left_sessions_tend(void)
 										ended, ended),
 						  errdetail("It has refused writes for a long time, and another node may be the primary.")));
 	}
-	if (closed_ms == 0 || hang_up_ms == 0)
+	if (closed_ms == 0 || hang_up_ms == 0 || may_go_on)
 		return;
 	if (now < hang_up_ms)
 		pgr_assistant_turn_within(hang_up_ms - now);

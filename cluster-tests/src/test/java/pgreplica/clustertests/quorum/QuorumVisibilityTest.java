@@ -1,6 +1,7 @@
 package pgreplica.clustertests.quorum;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
@@ -10,6 +11,8 @@ import static pgreplica.harness.Await.LIMIT;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicReference;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -81,6 +84,28 @@ class QuorumVisibilityTest {
             assertThat(n1.logSince(mark)).contains("closes the connections of commits that wait for standbys: 1");
             assertThat(n1.sql("app", "select count(*) from doubted").single()).as("even for a superuser")
                     .isEqualTo("0");
+        }
+    }
+
+    /** The fence is closed for three election timeouts, but no other node can be the primary meanwhile. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aWaitingCommitOutlastsASwitchoverThatIsGivenUp() throws Exception {
+        try (var cluster = Quorums.of(3).set("pg_replica.handover_patience", "3s").start()) {
+            var n1 = cluster.awaitPrimary();
+            Quorums.awaitOneMind(cluster, 1, cluster.others(n1));
+            prepare(n1);
+            var open = SentStatement.open(n1);
+            open.query("begin; insert into doubted values (1)", LIMIT);
+            var failover = CompletableFuture.runAsync(() -> n1.sql("select pg_replica.failover()"));
+            awaitDrain(n1);
+            cluster.others(n1).forEach(Quorums::stopReceiving);
+            var commit = SentStatement.send(n1, open, "commit").awaitWaiting();
+
+            assertThatThrownBy(failover::join).hasMessageContaining("still lacks");
+            cluster.others(n1).forEach(Quorums::thaw);
+            assertThat(commit.await()).isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
         }
     }
 
@@ -175,6 +200,19 @@ class QuorumVisibilityTest {
             cluster.awaitWhole();
             Checks.allNodesIdentical(cluster);
         }
+    }
+
+    /** Writes until a new transaction is held. */
+    private static void awaitDrain(Node primary) throws IOException, SqlFailure {
+        var session = SentStatement.open(primary);
+        var held = "select count(*) from pg_stat_activity where wait_event_type = 'Extension' and pid = "
+                + session.backendPid();
+        var write = new AtomicReference<>(SentStatement.send(primary, session, "delete from doubted where false"));
+        Await.condition("a new write is held", LIMIT, () -> {
+            if (!write.get().isAnswered()) return primary.sql(held).single().equals("1");
+            write.set(SentStatement.send(primary, session, "delete from doubted where false"));
+            return false;
+        }, primary::describe);
     }
 
     private static void prepare(Node primary) {
