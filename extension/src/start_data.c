@@ -8,6 +8,7 @@
 #include "utils/memutils.h"
 
 #include "base/files.h"
+#include "check/subjects.h"
 #include "rejoin/work.h"
 #include "settings/auto_conf.h"
 #include "settings/settings.h"
@@ -18,6 +19,7 @@
 #include "wal/standby_signal.h"
 
 #define NODE_NAME "pg_replica.node_name"
+#define STATE_DIR "pg_replica.state_dir"
 
 /* The facts about a backup are kept from the first look, because pg_replica then overrides the recovery settings. */
 static PgrDataFacts facts;
@@ -82,6 +84,11 @@ pgr_start_data_settle(bool by_operator)
 
 	if (verdict.kind == PGR_DATA_WRITTEN_ALONE)
 		refuse_data_written_alone();
+	/* The first start after an installation by hand.  The other ways have looked already, and set no such line. */
+	if (verdict.kind == PGR_DATA_NOBODYS && !facts.has_job && !facts.has_foreign_label &&
+		!pgr_file_exists(STANDBY_SIGNAL_FILE) && pgr_conf_value(pgr_conf_files_read(), STATE_DIR) != NULL &&
+		pgr_conf_value(pgr_auto_conf_read(), STATE_DIR) == NULL)
+		pgr_check_refuse_unlogged();
 	if (is_renamed)
 		pgr_auto_conf_write(pgr_auto_conf_read(), &(PgrNewSetting){NODE_NAME, pgr_node_name}, 1);
 	if (verdict.cancels_job)

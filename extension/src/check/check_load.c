@@ -124,8 +124,10 @@ databases_with_unlogged(void)
 	pgr_file_foreach (entry, "base", NULL)
 	{
 		Oid database = atooid(entry.name);
-		char *name = database != InvalidOid && has_unlogged(database) ? get_database_name(database) : NULL;
+		char *name = NULL;
 
+		if (database != InvalidOid && has_unlogged(database))
+			name = IsUnderPostmaster ? get_database_name(database) : psprintf("OID %u", database);
 		if (name != NULL)
 			names = psprintf("%s%s%s", names, names[0] == '\0' ? "" : ", ", name);
 	}

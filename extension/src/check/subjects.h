@@ -36,7 +36,7 @@ extern void pgr_report_held_rows(PgrReport *to);
 /* Somebody is about to restart the server: what that costs, if there are such tables in any database. */
 extern void pgr_check_warn_of_unlogged_tables(void);
 
-/* For found(): an error if there are unlogged relations, unless the operator allows them. */
+/* For found() and a first start: an error if there are unlogged relations, unless the operator allows them. */
 extern void pgr_check_refuse_unlogged(void);
 
 /* check/certificates.c: those of an open connection to a node, if they expire soon. */

@@ -140,6 +140,28 @@ class FoundingWithDataTest {
         }
     }
 
+    @Test
+    @Guards(P8)
+    @Tag("turn")
+    void aFirstStartByHandEmptiesNoUnloggedTable() {
+        try (var cluster = Cluster.of(3).create()) {
+            var server = cluster.node("n1");
+            startPlain(server, Map.of());
+            server.sql("create unlogged table orders as select generate_series(1, 1000) as id");
+            server.stop();
+            server.reconfigure(Map.of());
+            server.start().awaitLog("each start as a node would empty unlogged tables", 0, Cluster.PRIMARY_LIMIT);
+            Await.condition("the start has failed", LIMIT, () -> server.processes().isEmpty(), server::describe);
+
+            startPlain(server, Map.of());
+            server.sql("alter table orders set logged");
+            server.stop();
+            server.reconfigure(Map.of());
+            cluster.startAll();
+            assertThat(cluster.awaitPrimary().sql("select count(*) from orders").single()).isEqualTo("1000");
+        }
+    }
+
     private static void startPlain(Node node, Map<String, String> settings) {
         var all = new TreeMap<>(settings);
         all.put("shared_preload_libraries", "");
