@@ -3,6 +3,7 @@ package pgreplica.clustertests.backup;
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P16;
+import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.clustertests.support.Guarantee.P4;
 import static pgreplica.harness.Await.LIMIT;
 
@@ -20,6 +21,7 @@ import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
+import pgreplica.harness.Layout;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
 
@@ -222,6 +224,26 @@ class OldDataTest {
             lose(primary, lost);
             cluster.startAll();
 
+            assertThat(cluster.awaitPrimary().sql("select count(*) from orders").single()).isEqualTo("100");
+        }
+    }
+
+    /** By default no time limit ends this wait. */
+    @Test
+    @Guards(P3)
+    void aPrimaryThatCommittedAloneAndLostItsStateDirectoryIsNotCloned() {
+        try (var cluster = Cluster.of(3).layout(Layout.WITNESS).set("pg_replica.last_primary_wait", "0").start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var standby = cluster.others(primary).getFirst();
+            standby.kill();
+            primary.sql("create table orders as select generate_series(1, 100)");
+            primary.kill();
+            primary.wipeState();
+            standby.start();
+            primary.start();
+
+            awaitRule(standby, 90);
+            primary.sql("select pg_replica.adopt('" + AdoptTest.awaitConsent(primary) + "')");
             assertThat(cluster.awaitPrimary().sql("select count(*) from orders").single()).isEqualTo("100");
         }
     }
