@@ -59,7 +59,7 @@ copy_start(int whole, int part, size_t length, bool *differed)
 }
 
 bool
-pgr_segment_complete(TimeLineID timeline)
+pgr_segment_complete(TimeLineID timeline, int flags)
 {
 	TimeLineID writer, older;
 	XLogRecPtr fork, older_fork;
@@ -70,7 +70,7 @@ pgr_segment_complete(TimeLineID timeline)
 	if (pgr_history_read(timeline, &writer, &fork) != PGR_HISTORY_REAL)
 		return false;
 	length = XLogSegmentOffset(fork, wal_segment_size);
-	part = length > 0 ? pgr_wal_open(timeline, fork, O_RDWR) : -1;
+	part = length > 0 ? pgr_wal_open(timeline, fork, flags) : -1;
 	if (part < 0)
 		return false;
 	/* A timeline that was left where it began has written nothing. */
@@ -103,7 +103,7 @@ pgr_segments_complete(void)
 		}
 	/* Ancestors come first: the older file may itself be one that was cut short. */
 	for (int i = 0; i < n; i++)
-		completed += timeline[i] >= oldest && pgr_segment_complete(timeline[i]);
+		completed += timeline[i] >= oldest && pgr_segment_complete(timeline[i], O_RDWR);
 	return completed;
 }
 

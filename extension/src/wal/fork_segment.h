@@ -14,8 +14,8 @@
  */
 extern int pgr_segments_complete(void);
 
-/* The same for the segment in which this timeline began.  True: it was incomplete, and is whole now. */
-extern bool pgr_segment_complete(TimeLineID timeline);
+/* The same for the first segment of this timeline, opened with these flags.  True: it was incomplete, and is whole. */
+extern bool pgr_segment_complete(TimeLineID timeline, int flags);
 
 /*
  * A standby that has yet to cross a fork asks for the younger timeline's file of that segment.  A clone lacks those
