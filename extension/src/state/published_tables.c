@@ -86,6 +86,16 @@ take_strings(PgrReader *from, int *count)
 	return strings;
 }
 
+/* Each health check of a standby reads a table that lies behind the history. */
+static void
+skip_strings(PgrReader *from)
+{
+	int32 length;
+
+	for (int left = pgr_take_count(from, 4); left > 0; left--)
+		(void) pgr_take_bytes(from, &length);
+}
+
 static bool
 find_on(PgrPublished *page, const char *name, PgrTable *table)
 {
@@ -99,8 +109,13 @@ find_on(PgrPublished *page, const char *name, PgrTable *table)
 	count = pgr_take_count(&reader, 12);
 	for (int i = 0; i < count && !reader.bad; i++)
 	{
-		char *found = take_string(&reader);
-
+		if (strcmp(take_string(&reader), name) != 0)
+		{
+			skip_strings(&reader);
+			for (int rows = pgr_take_count(&reader, 4); rows > 0; rows--)
+				skip_strings(&reader);
+			continue;
+		}
 		table->columns = take_strings(&reader, &table->n_columns);
 		table->n_rows = pgr_take_count(&reader, 4);
 		table->rows = palloc0(sizeof(char **) * Max(table->n_rows, 1));
@@ -112,8 +127,7 @@ find_on(PgrPublished *page, const char *name, PgrTable *table)
 			if (n != table->n_columns)
 				reader.bad = true;
 		}
-		if (!reader.bad && strcmp(found, name) == 0)
-			return true;
+		return !reader.bad;
 	}
 	return false;
 }
