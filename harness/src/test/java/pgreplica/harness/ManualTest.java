@@ -37,6 +37,7 @@ class ManualTest {
     /** A C file, a class of tests, a planted bug. */
     private static final Pattern SOURCE = Pattern
             .compile("`([\\w/]+\\.[ch]|[A-Z]\\w+Test|[abp]\\d\\d_\\w+)(?:#\\w+)?`");
+    private static final String EDIT = "edit a file";
     /** Written by the extension for itself. */
     private static final Set<String> NOT_FOR_USERS = Set.of("pg_replica.sync_generation", "pg_replica.facts",
             "pg_replica.running_nodes",
@@ -58,6 +59,36 @@ class ManualTest {
         assertThat(dead).isEmpty();
     }
 
+    /** ProductionTest runs these commands. */
+    @Test
+    void atMost28CommandsLeadFromThePackageToProduction() throws IOException {
+        var installation = page("../README.md").split("\n## Install\n", 2)[1].split("\n## ", 2)[0];
+        var commands = commandsIn(installation);
+        assertThat(commands).as("README's installation").isNotEmpty().doesNotContain(EDIT);
+        commands.addAll(commandsIn(page("production-checklist.md")));
+        assertThat(commands).hasSizeLessThanOrEqualTo(28);
+    }
+
+    /**
+     * What a reader has to do, however many hosts get it. A block after "these lines" is one edit of a file. In any
+     * other block each line counts, and each further program after {@code &&}, {@code ||} or {@code ;}. Only
+     * {@code read} and {@code umask} are part of the command that they prepare.
+     */
+    private static List<String> commandsIn(String text) {
+        var commands = new ArrayList<String>();
+        var paragraphs = text.split("\n\n");
+        for (int i = 1; i < paragraphs.length; i++) {
+            if (!paragraphs[i].startsWith("    ")) continue;
+            if (paragraphs[i - 1].matches("(?s).*these\\slines.*")) {
+                commands.add(EDIT);
+                continue;
+            }
+            Stream.of(paragraphs[i].replace("\\\n", "").split("\n|&&|\\|\\||;")).map(String::strip)
+                    .filter(command -> !command.matches("\\(?(read|umask) .*")).forEach(commands::add);
+        }
+        return commands;
+    }
+
     /** An operator whom an alert wakes at night must find its place in the manual. */
     @Test
     void everyAlertLeadsSomewhere() throws IOException {
@@ -69,12 +100,20 @@ class ManualTest {
         }
     }
 
-    /** Some hints of the server name a section and its page. */
+    /** Messages of the server and of the scripts name a page, and some a section of it. */
     @Test
     void everyHintLeadsSomewhere() throws IOException {
-        var hints = Pattern.compile("\"([A-Z][\\w -]+)\" in ([\\w-]+\\.md)").matcher(messages()).results().toList();
+        var scripts = files("extension/sql", ".sql");
+        scripts.removeIf(file -> file.getFileName().toString().matches(".*--.*--.*"));
+        for (var folder : List.of("ansible", "debian", "docker", "helm", "kubernetes", "upgrade")) {
+            scripts.addAll(files("packaging/" + folder, ""));
+        }
+        var messages = messages() + text(scripts).replace("\\\"", "\"");
+        var hints = Pattern.compile("\"([A-Z][\\w .-]+)\" in ([\\w-]+\\.md)").matcher(messages).results().toList();
         assertThat(hints).hasSizeGreaterThan(1);
         for (var hint : hints) assertThat(page(hint.group(2))).contains("# " + hint.group(1));
+        assertThat(found(Pattern.compile("[ (]([a-z-]+\\.md)"), messages)).isNotEmpty()
+                .allSatisfy(name -> assertThat(ROOT.resolve("docs").resolve(name)).exists());
     }
 
     @Test

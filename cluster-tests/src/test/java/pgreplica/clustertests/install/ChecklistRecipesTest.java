@@ -25,7 +25,7 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
 
-/** The drill of production-checklist.md in maintenance mode, and the recipes that go with it. */
+/** The drill of drill.md in maintenance mode, and the recipes that go with it. */
 @Tag("cluster")
 @Tag("long")
 class ChecklistRecipesTest {
@@ -39,8 +39,8 @@ class ChecklistRecipesTest {
             var directory = Files.createDirectory(cluster.blueprint().home().resolve("drill"));
             var paused = Recipe.in(PAGE, "Start without automatic failover");
             paused.getFirst().followOn(cluster, first);
-            var steps = Recipe.blocksIn("production-checklist.md", "9. Run a failover drill");
-            var drill = start(Stream.concat(steps.getFirst().stream(), steps.getLast().stream()).toList(), cluster,
+            var steps = Recipe.blocksOn("drill.md");
+            var drill = start(Stream.concat(steps.get(1).stream(), steps.getLast().stream()).toList(), cluster,
                     directory);
             try {
                 awaitCommits(first);

@@ -28,7 +28,7 @@ import pgreplica.harness.run.Exec;
 
 /**
  * README's installation and then production-checklist.md, as they are printed, on three hosts with systemd. A fourth
- * host has the application and Prometheus.
+ * host has Prometheus, and the load of drill.md as its application. ManualTest counts the commands.
  */
 @Tag("cluster")
 @Tag("long")
@@ -38,12 +38,11 @@ class ProductionTest extends OnMachines {
     private static final String PLANTED = "planted";
     private static final String IN_CLEAR = "sent_in_clear";
     private static final String BACKUP_MARK = "/var/lib/prometheus/node-exporter/pgbackrest.prom";
+    private static final String FIREWALL = "pg_replica-firewall";
     /** An address for the fourth host that is not in the nodes' network. */
     private static final String OUTSIDE = "192.0.2.4";
 
     private Machine client;
-    /** Each line of a block of commands counts, and each change of a file, however many hosts get it. */
-    private int commands;
     private int blocksFollowed;
 
     @Test
@@ -52,13 +51,12 @@ class ProductionTest extends OnMachines {
         prepareHosts();
         install();
         restrictAccessAndNameZones();
-        var url = commands("4. Connect the application", 0).getFirst();
         takeBackups();
         testARestore();
         setUpAlerts();
         var check = commands("8. Ask each node for problems", 0).getFirst();
         awaitNoProblem(check);
-        drill(url);
+        drill();
         awaitNoProblem(check);
 
         nothingPlantedWasSeen();
@@ -68,20 +66,16 @@ class ProductionTest extends OnMachines {
         awaitNoProblem(check);
         int printed = Recipe.page(PAGE).split("\n\n    ").length - 1;
         assertThat(blocksFollowed).as("the blocks that this test has followed").isEqualTo(printed);
-        assertThat(commands).isLessThanOrEqualTo(37);
     }
 
     private List<String> commands(String heading, int block) throws IOException {
-        var lines = Recipe.blocksIn(PAGE, heading).get(block);
         blocksFollowed++;
-        commands += lines.size();
-        return lines;
+        return Recipe.blocksIn(PAGE, heading).get(block);
     }
 
     /** A block that is the text of a file, with its indentation. */
     private String text(String heading, int block) throws IOException {
         blocksFollowed++;
-        commands++;
         return Pattern.compile("(?m)(^    .*\n)+").matcher(Recipe.section(PAGE, heading)).results().toList().get(block)
                 .group().replaceAll("(?m)^    ", "");
     }
@@ -145,7 +139,6 @@ class ProductionTest extends OnMachines {
 
     private void install() throws IOException {
         var readme = Readme.installation();
-        commands += Readme.class.getRecordComponents().length;
         var db1 = machines.getFirst();
         for (var node : nodes()) {
             makeDebiansCertificate(node);
@@ -176,18 +169,25 @@ class ProductionTest extends OnMachines {
         var install = commands(heading, 1).getFirst();
         var rules = text(heading, 2);
         var load = commands(heading, 3).getFirst();
-        var zone = text("3. Name the zones", 0);
-        var reload = commands("3. Name the zones", 1).getFirst();
         for (var node : nodes()) {
-            asRoot(node, narrow);
+            assertThat(asRoot(node, narrow)).contains("replicator " + network.range());
             asRoot(node, install);
-            write(node, ">>/etc/nftables.conf", rules);
+            asRoot(node, "nft add table ip of_docker");
+            write(node, ">/etc/systemd/system/" + FIREWALL + ".service", rules);
             asRoot(node, load);
-            append(node, "postgresql.conf", List.of(zone.replace("east", PLANTED + "_" + node.name())));
-            asRoot(node, reload);
+            assertThat(asRoot(node, "nft list tables")).contains("of_docker");
         }
+        asPostgres(machines.getFirst(), commands("3. Name the zones", 0).getFirst()
+                .replaceAll("'\\w+'(, node => '(db\\d)')", "'" + PLANTED + "_$2'$1"));
+        awaitOwnZones();
         assertThat(fromOutside()).doesNotContain("is open").contains("no pg_hba.conf entry");
         for (var node : nodes()) awaitOutput(client, statusPage(node));
+    }
+
+    private void awaitOwnZones() {
+        for (var node : nodes()) {
+            awaitOutput(node, "psql -XAtc 'show pg_replica.zone' | grep -x " + PLANTED + "_" + node.name());
+        }
     }
 
     /** What db1 answers to the fourth host, while that has an address in another network. */
@@ -205,7 +205,7 @@ class ProductionTest extends OnMachines {
         var heading = "5. Take backups";
         var configuration = text(heading, 0);
         for (var node : nodes()) write(node, ">/etc/pgbackrest.conf", configuration);
-        asPostgres(machines.getFirst(), commands(heading, 1).getFirst());
+        assertThat(asPostgres(machines.getFirst(), commands(heading, 1).getFirst())).doesNotContain("WARNING");
         var name = awaitOutput(machines.get(1),
                 "psql -XAtc \"select node from pg_replica.members() where state = 'primary'\" | grep -x 'db[23]'");
         var primary = nodes().stream().filter(node -> node.name().equals(name)).findFirst().orElseThrow();
@@ -242,14 +242,18 @@ class ProductionTest extends OnMachines {
         asPostgres(db1, commands(heading, 2).getFirst());
         awaitWhole();
         assertThat(asPostgres(db1, look)).endsWith("(3 rows)");
+        awaitOwnZones();
     }
 
     private void setUpAlerts() throws IOException {
         var heading = "7. Set up alerts";
         asRoot(client, commands(heading, 0).getFirst());
-        write(client, ">/etc/prometheus/prometheus.yml", text(heading, 1));
+        asRoot(machines.getFirst(),
+                "cmp packaging/prometheus/alerts.yml /usr/share/doc/postgresql-15-pg-replica/alerts.yml");
+        // The first line is from Debian's own file.
+        write(client, ">/etc/prometheus/prometheus.yml",
+                "global: {scrape_interval: 15s, evaluation_interval: 15s}\n" + text(heading, 1));
         asRoot(client, commands(heading, 2).getFirst());
-        // Prometheus asks once a minute by default.
         Await.condition("Prometheus sees one primary among three nodes", LIMIT.multipliedBy(3),
                 () -> prometheus("query?query=count(pg_replica_primary)*10%2Bsum(pg_replica_primary)")
                         .contains("\"31\""),
@@ -316,8 +320,8 @@ class ProductionTest extends OnMachines {
         awaitWhole();
         for (var node : nodes()) {
             assertThat(awaitOutput(node, "psql -XAt -d app -c 'table quiet'")).isEqualTo("7");
-            assertThat(sql(node, "show pg_replica.zone")).endsWith(node.name());
         }
+        awaitOwnZones();
         var load = Recipe.blocksIn(PAGE, "2. Restrict access").get(3).getFirst();
         for (var node : nodes()) asRoot(node, load);
         assertThat(fromOutside()).as("restored").doesNotContain("is open").contains("no pg_hba.conf entry");
@@ -337,15 +341,16 @@ class ProductionTest extends OnMachines {
         }
     }
 
-    private void drill(String url) throws IOException {
-        var heading = "9. Run a failover drill";
-        var shell = "mkdir -p /tmp/drill && cd /tmp/drill && " + url + "\n";
-        var load = shell + String.join("\n", commands(heading, 0));
+    private void drill() throws IOException {
+        var steps = Recipe.blocksOn("drill.md").stream().map(lines -> String.join("\n", lines)).toList();
+        assertThat(steps).hasSize(5);
+        var shell = "mkdir -p /tmp/drill && cd /tmp/drill && " + steps.get(0) + "\n";
+        var load = shell + steps.get(1);
         var running = CompletableFuture.supplyAsync(() -> asPostgres(client, load),
                 task -> Thread.ofVirtual().start(task));
         try {
             awaitCommits(shell);
-            asPostgres(machines.get(1), commands(heading, 1).getFirst());
+            asPostgres(machines.get(1), steps.get(2));
             awaitWhole();
             awaitCommits(shell);
             assertThat(sql(machines.getFirst(), "show transaction_read_only")).isEqualTo("off");
@@ -354,19 +359,22 @@ class ProductionTest extends OnMachines {
             reboot(machines.getFirst());
             awaitCommits(shell);
         } finally {
-            asPostgres(client, shell + commands(heading, 2).getFirst());
+            asPostgres(client, shell + steps.get(3));
         }
         running.join();
-        var output = asPostgres(client, shell + String.join("\n", commands(heading, 3)));
+        var output = asPostgres(client, shell + steps.get(4));
         var result = Pattern.compile("(\\d+) commits, longest pause [\\d.]+ s\n(\\d+) rows").matcher(output);
         assertThat(result.find()).as(output).isTrue();
         int commits = Integer.parseInt(result.group(1));
         assertThat(Integer.parseInt(result.group(2))).as(output).isBetween(commits, commits + 2);
+        assertThat(asRoot(client, "curl -fsS http://db2:8008/history").split("}"))
+                .anyMatch(promotion -> promotion.contains("silent host") && promotion.contains("no data loss"));
 
         network.heal(4);
         // These machines mount nothing and start no service at boot.
         mountVolume(machines.getFirst());
-        asRoot(machines.getFirst(), "systemctl is-enabled nftables postgresql && systemctl start nftables postgresql");
+        asRoot(machines.getFirst(),
+                "systemctl is-enabled %1$s postgresql && systemctl start %1$s postgresql".formatted(FIREWALL));
         asRoot(machines.getFirst(), "systemctl start prometheus-node-exporter");
         awaitWhole();
         assertThat(asRoot(machines.getFirst(), "cat /var/log/postgresql/*.log")).contains("was interrupted")

@@ -149,13 +149,20 @@ class ZoneLayoutsTest {
     }
 
     private static void nameZones(Cluster cluster, String... zones) throws IOException {
-        for (int i = 0; i < zones.length; i++)
-            Recipe.in(PAGE, "Name the zones").getFirst().with("east", zones[i]).followOn(cluster,
-                    cluster.voters().get(i));
+        var recipes = Recipe.in(PAGE, "Name the zones");
+        var primary = cluster.awaitPrimary();
+        for (int i = 0; i < zones.length; i++) {
+            var node = cluster.voters().get(i);
+            if (cluster.nodes().contains(node)) {
+                recipes.get(0).with("east", zones[i]).with("db1", node.toString()).followOn(cluster, primary);
+            } else {
+                recipes.get(1).with("east", zones[i]).followOn(cluster, node);
+            }
+        }
     }
 
     private static void awaitFinding(Cluster cluster, String pattern) throws IOException {
-        var check = Recipe.in(PAGE, "Name the zones").get(1);
+        var check = Recipe.in(PAGE, "Name the zones").get(2);
         var primary = cluster.awaitPrimary();
         Await.condition("check() says " + pattern, LIMIT,
                 () -> Pattern.compile(pattern).matcher(check.outputOn(cluster, primary)).find(),

@@ -36,8 +36,17 @@ public record Recipe(List<Step> steps) {
      * The indented blocks below this heading: commands, SQL, settings. A line that ends with a backslash is continued.
      */
     public static List<List<String>> blocksIn(String page, String heading) throws IOException {
+        return blocksOf(section(page, heading));
+    }
+
+    /** The indented blocks of a whole page. */
+    public static List<List<String>> blocksOn(String page) throws IOException {
+        return blocksOf(page(page));
+    }
+
+    private static List<List<String>> blocksOf(String text) {
         var blocks = new ArrayList<List<String>>();
-        for (var block : section(page, heading).split("\n\n")) {
+        for (var block : text.split("\n\n")) {
             var lines = block.lines().toList();
             if (!lines.stream().allMatch(line -> line.startsWith("    "))) continue;
             blocks.add(block.replaceAll("\\\\\n *", "").lines().map(String::strip).toList());
