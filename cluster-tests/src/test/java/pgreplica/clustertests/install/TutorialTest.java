@@ -52,9 +52,9 @@ class TutorialTest extends OnMachines {
         awaitOrderOn("544[23]");
         awaitOutput("5. Crash the primary");
 
-        var back = step("6. Bring the old primary back");
+        var back = step("6. Bring the former primary back");
         asPostgres(machine, back.get(0));
-        awaitOutput("6. Bring the old primary back");
+        awaitOutput("6. Bring the former primary back");
         assertOutput("7. Do a switchover");
         awaitOrderOn("5441");
 
