@@ -149,7 +149,6 @@ end_children(void)
 		if (left)
 			pg_usleep(END_LOOK_MS * 1000L);
 	}
-	pg_atomic_write_u32(&pgr_work->voter_pid, 0);
 }
 
 /* Keeps the children from "first" on running.  True when the helper has ended with 0: its work is done. */
@@ -173,7 +172,6 @@ tend_children(int first)
 			continue;
 		fork_child(child);
 	}
-	pg_atomic_write_u32(&pgr_work->voter_pid, children[VOTER].pid);
 	pgr_systemd_extend_timeout();
 	return false;
 }

@@ -401,11 +401,8 @@ void
 pgr_check_report_all(PgrReport *to)
 {
 	PgrProblem *problems = palloc(sizeof(PgrProblem) * PGR_MAX_PROBLEMS);
-	int n = 0;
+	int n = pgr_configuration_problems(problems, PGR_MAX_PROBLEMS);
 
-	/* Without preloading, the settings do not exist. */
-	if (pgr_node_name != NULL)
-		n = pgr_configuration_problems(problems, PGR_MAX_PROBLEMS);
 	if (pgr_config.valid)
 		n += pgr_rejoin_problems(problems + n, PGR_MAX_PROBLEMS - n);
 	for (int i = 0; i < n; i++)
@@ -450,14 +447,11 @@ pgr_check_report_all(PgrReport *to)
 	if (pgr_worker != NULL && pgr_role_change_command[0] != '\0')
 		report_judgement(to, "role change command", pgr_role_command_is_well,
 						 "The server log has what it wrote to standard error. Fix it, and reload: it then runs again.");
-	if (pgr_node_name != NULL)
-	{
-		report_rewound(to);
-		report_unarchived(to);
-		report_archiving(to);
-		pgr_report_archive_program(to);
-	}
-	for (int i = 0; pgr_node_name != NULL && i < lengthof(settings); i++)
+	report_rewound(to);
+	report_unarchived(to);
+	report_archiving(to);
+	pgr_report_archive_program(to);
+	for (int i = 0; i < lengthof(settings); i++)
 	{
 		const char *value = GetConfigOption(settings[i], true, false);
 

@@ -22,7 +22,7 @@ report_throttling(PgrReport *to, const char *mount, const char *cgroup)
 	char line[128];
 	long long periods = 0;
 	long long throttled = 0;
-	int64 stalled_ms = pgr_worker == NULL ? 0 : (int64) pg_atomic_read_u64(&pgr_worker->primary_stalled_ms);
+	int64 stalled_ms = (int64) pg_atomic_read_u64(&pgr_worker->primary_stalled_ms);
 	bool stalls = stalled_ms != 0 && pgr_now_ms() - stalled_ms < PGR_MILLIS_OVERLOAD_REMEMBERED;
 
 	if (file == NULL)

@@ -156,8 +156,6 @@ pgr_running_cluster_ask(PgrInstallation *it, int *major, uint64 *system_identifi
 	const char *name = it->config.nodes[it->config.self].name;
 	Facts facts;
 
-	if (WalReceiverFunctions == NULL)
-		load_file("libpqwalreceiver", false);
 	if (pgr_addresses == NULL)
 		pgr_addresses_init();
 	PG_TRY();

@@ -57,8 +57,7 @@ typedef struct PgrWorkShared
 	pg_atomic_uint32 attempt; /* 1 for the first */
 	pg_atomic_uint64 done_bytes;
 	pg_atomic_uint64 total_bytes;	   /* 0: unknown */
-	pg_atomic_uint32 voter_pid;		   /* the voter child, or 0 */
-	pg_atomic_uint32 lacks_checkpoint; /* and which has no WAL to start from */
+	pg_atomic_uint32 lacks_checkpoint; /* a restored backup has no WAL to start from */
 
 	/*
 	 * A server that ended as a primary waits to start until the voter child

@@ -289,8 +289,7 @@ pgr_query_connect(PgrQuery *query, const char *conninfo)
 void
 pgr_query_close(PgrQuery *query)
 {
-	if (query->connection != NULL)
-		PQfinish(query->connection);
+	PQfinish(query->connection);
 	query->connection = NULL;
 }
 

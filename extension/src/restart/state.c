@@ -28,11 +28,8 @@ static bool recovers_from_crash = false;
 void
 pgr_restart_state_init(void)
 {
-	PgrRestartShared *restart = pgr_restart = pgr_shared_lasting_part(sizeof(PgrRestartShared));
-
-	/* The rest is zero, as in all new shared memory. */
-	pg_atomic_init_u32(&restart->mode, PGR_RESTART_NONE);
-	SpinLockInit(&restart->mutex);
+	pgr_restart = pgr_shared_lasting_part(sizeof(PgrRestartShared));
+	SpinLockInit(&pgr_restart->mutex);
 }
 
 /*

@@ -135,7 +135,7 @@ pgr_sql_status(PG_FUNCTION_ARGS)
 	values = row_of(&table, 0, shape);
 	if (table.n_rows == 0)
 	{
-		put(values, shape, "node", pgr_node_name != NULL && pgr_node_name[0] != '\0' ? pgr_node_name : NULL);
+		put(values, shape, "node", pgr_node_name[0] != '\0' ? pgr_node_name : NULL);
 		put(values, shape, "role", RecoveryInProgress() ? "standby" : "primary");
 		put(values, shape, "version", PGR_VERSION);
 		put(values, shape, "sync_mode", pstrdup(pgr_settings_sync_mode_name()));
