@@ -46,8 +46,8 @@ clone_waits(void)
 }
 
 /* A node in one of these states may need the primary's first checkpoint for a rewind. */
-static void
-find_returning_node(void *found)
+static bool
+node_returns(void)
 {
 	PgrTable members;
 
@@ -58,16 +58,15 @@ find_returning_node(void *found)
 
 		if (strcmp(state, "rewinding") == 0 || strcmp(state, "waiting") == 0 || strcmp(state, "starting") == 0 ||
 			strcmp(state, "connecting") == 0)
-			*(bool *) found = true;
+			return true;
 	}
+	return false;
 }
 
 /* Whether a promotion, or the return of this or another node, waits for the checkpointer. */
 static bool
 is_awaited(bool streams)
 {
-	bool node_returns = false;
-
 	if (clone_waits())
 		return true;
 	if (streams)
@@ -79,8 +78,7 @@ is_awaited(bool streams)
 	if (RecoveryInProgress())
 		return pgr_archiver_waiting_for(WAIT_EVENT_PROC_SIGNAL_BARRIER) != 0 ||
 			   pgr_archiver_waiting_for(WAIT_EVENT_REGISTER_SYNC_REQUEST) != 0;
-	(void) pgr_guarded(find_returning_node, &node_returns, NULL, 0);
-	return node_returns;
+	return node_returns();
 }
 
 /* Not by the process group, because the checkpointer is in it. */

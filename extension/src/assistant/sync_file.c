@@ -61,7 +61,6 @@ write_settings(const char *text, uint32 last_generation)
 	LWLockRelease(AutoFileLock);
 	former = pgr_conf_value(present, NAMES);
 	warn_of_replacing(former != NULL ? former : pgr_sync_names());
-	FreeConfigVariables(present);
 	return generation;
 }
 

@@ -23,8 +23,7 @@ pgr_guarded(PgrGuardedFunction function, void *argument, char *error, size_t siz
 	MemoryContext own;
 	volatile bool done = true;
 
-	if (size > 0)
-		error[0] = '\0';
+	error[0] = '\0';
 	own = AllocSetContextCreate(TopMemoryContext, "pg_replica call", ALLOCSET_SMALL_SIZES);
 	MemoryContextSwitchTo(own);
 
@@ -44,8 +43,7 @@ pgr_guarded(PgrGuardedFunction function, void *argument, char *error, size_t siz
 		ConditionVariableCancelSleep();
 		pgstat_report_wait_end();
 		AtEOXact_Files(false);
-		if (size > 0)
-			strlcpy(error, data->message ? data->message : "unknown error", size);
+		strlcpy(error, data->message ? data->message : "unknown error", size);
 		done = false;
 	}
 	PG_END_TRY();

@@ -227,8 +227,6 @@ hash_with(uint64 hash, const char *text)
 static uint64
 hash_of_files(void)
 {
-	MemoryContext scratch = AllocSetContextCreate(TopMemoryContext, "pg_replica files", ALLOCSET_SMALL_SIZES);
-	MemoryContext before = MemoryContextSwitchTo(scratch);
 	const char *files[] = {HbaFileName,	 ssl_cert_file, ssl_key_file,	   ssl_ca_file,
 						   ssl_crl_file, ssl_crl_dir,	ssl_dh_params_file};
 	uint64 hash = 1;
@@ -239,8 +237,6 @@ hash_of_files(void)
 	for (int i = 0; i < (EnableSSL ? lengthof(files) : 1); i++)
 		if (stat(files[i], &file) == 0)
 			hash = hash_with(hash, psprintf("%lld.%ld", (long long) file.st_ctim.tv_sec, file.st_ctim.tv_nsec));
-	MemoryContextSwitchTo(before);
-	MemoryContextDelete(scratch);
 	return hash;
 }
 
