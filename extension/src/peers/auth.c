@@ -209,16 +209,6 @@ pgr_auth_session_mac(const uint8 key[PGR_MAC_SIZE], const uint8 *head, size_t he
 }
 
 bool
-pgr_auth_equal(const uint8 *a, const uint8 *b, size_t length)
-{
-	uint8 difference = 0;
-
-	for (size_t i = 0; i < length; i++)
-		difference |= a[i] ^ b[i];
-	return difference == 0;
-}
-
-bool
 pgr_auth_nonce(uint8 nonce[PGR_NONCE_SIZE])
 {
 	return pg_strong_random(nonce, PGR_NONCE_SIZE);

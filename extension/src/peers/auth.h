@@ -5,6 +5,8 @@
 #ifndef PGR_AUTH_H
 #define PGR_AUTH_H
 
+#include <openssl/crypto.h>
+
 #define PGR_MAC_SIZE 32
 #define PGR_NONCE_SIZE 32
 #define PGR_SECRET_MIN 16
@@ -44,7 +46,7 @@ extern bool pgr_auth_session_mac(const uint8 key[PGR_MAC_SIZE], const uint8 *hea
 								 const uint8 *body, size_t body_length, uint8 mac[PGR_MAC_SIZE]);
 
 /* Takes the same time wherever the difference is. */
-extern bool pgr_auth_equal(const uint8 *a, const uint8 *b, size_t length);
+#define pgr_auth_equal(a, b, length) (CRYPTO_memcmp(a, b, length) == 0)
 
 extern bool pgr_auth_nonce(uint8 nonce[PGR_NONCE_SIZE]);
 

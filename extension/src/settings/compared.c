@@ -77,12 +77,6 @@ const PgrCompared pgr_compared[] = {
 };
 const int pgr_n_compared = lengthof(pgr_compared);
 
-static int
-by_name(const void *one, const void *other)
-{
-	return strcmp(*(char *const *) one, *(char *const *) other);
-}
-
 /* "$libdir/b.so, a" is "a, b". */
 static char *
 libraries_in(const char *value)
@@ -104,7 +98,7 @@ libraries_in(const char *value)
 			name[length - 3] = '\0';
 		names[n++] = name;
 	}
-	qsort(names, n, sizeof(char *), by_name);
+	qsort(names, n, sizeof(char *), pg_qsort_strcmp);
 	initStringInfo(&sorted);
 	for (int i = 0; i < n; i++)
 		if (i == 0 || strcmp(names[i], names[i - 1]) != 0)
