@@ -60,18 +60,6 @@ typedef struct Refusal
 static PgrNextLogin next_login;
 static bool tries_next_login;
 
-static void
-take_encryption(char *const *values, void *argument)
-{
-	strlcpy(argument, values[0], 32);
-}
-
-static void
-take_facts(char *const *values, void *argument)
-{
-	*(char **) argument = pstrdup(values[0]);
-}
-
 /* A server that starts or stops is not judged.  WAL senders have slots of their own, so 53300 does not concern them. */
 static bool
 could_follow(const PgrQuery *query, bool connected)
@@ -115,19 +103,19 @@ report_next_login(PgrReport *to, const char *name, int node, const PgrOtherServe
 			"Correct these settings of pg_replica, or prepare that server for them, before this node restarts.");
 }
 
-/* Returns what that server says of itself; NULL: nothing. */
+/* Returns what that server says of itself, which may be empty. */
 static char *
 report_connection(PgrReport *to, const char *name, int node)
 {
-	char encryption[32] = "";
-	char *facts = NULL;
+	char *encryption = "";
+	char *facts = "";
 	PgrQuery query;
 	bool connected = pgr_check_connect(&query, node, PGR_CHECK_LIMIT_MS);
 
 	if (connected)
 	{
-		(void) pgr_query_ask(&query, HOW_ENCRYPTED, take_encryption, encryption);
-		(void) pgr_query_ask(&query, FACTS, take_facts, &facts);
+		encryption = pgr_query_value(&query, HOW_ENCRYPTED);
+		facts = pgr_query_value(&query, FACTS);
 		pgr_report_certificates(to, name, &query);
 		pgr_query_close(&query);
 		pgr_check_try_replication(&query, node);
@@ -316,16 +304,16 @@ pgr_report_connections(PgrReport *to)
 		char *name = pgr_table_value(&members, i, "node");
 		char *state = pgr_table_value(&members, i, "state");
 		int node = pgr_node_number(name);
-		char *facts = NULL;
+		char *facts = "";
 
 		if (node >= 0 && strcmp(state, "primary") == 0 && !pgr_witness && !pgr_other_is_reached())
 			report_followers(to, node);
 		if (node >= 0 && node == pgr_config.self)
-			facts = pgr_witness ? NULL : pgr_facts_here();
+			facts = pgr_witness ? "" : pgr_facts_here();
 		else if (node >= 0 && may_be_asked(state))
 			facts = report_connection(to, name, node);
 		/* How a server would be as the primary says nothing of one that never is. */
-		if (facts != NULL && facts[0] != '\0' && strcmp(pgr_table_value(&members, i, "priority"), "0") != 0)
+		if (facts[0] != '\0' && strcmp(pgr_table_value(&members, i, "priority"), "0") != 0)
 			company.nodes[company.n++] = (PgrNodeFacts){name, facts};
 	}
 	pgr_report_differences(to, &company);

@@ -69,25 +69,19 @@ greatest_holder(void)
 	return greatest;
 }
 
-static void
-take_name(char *const *values, void *argument)
-{
-	strlcpy(argument, values[0], NAMEDATALEN);
-}
-
 #define BECAUSE "VACUUM cannot remove all dead rows, because of hot_standby_feedback: "
 
 static void
 report_held(PgrReport *to, const Held *held)
 {
-	char slot[NAMEDATALEN] = "";
+	char *slot = "";
 	PgrQuery query;
 	char *problem;
 	char *fix;
 
 	if (held->by_slot && !held->away && pgr_check_connect(&query, pgr_node_number(held->node), LIMIT_MS))
 	{
-		(void) pgr_query_ask(&query, OLDEST_SLOT, take_name, slot);
+		slot = pgr_query_value(&query, OLDEST_SLOT);
 		pgr_query_close(&query);
 	}
 	if (held->away)

@@ -368,6 +368,20 @@ pgr_query_ask(PgrQuery *query, const char *sql, PgrRow row, void *argument)
 	return pgr_fail(query->problem, sizeof(query->problem), "does not answer: %s", PQerrorMessage(query->connection));
 }
 
+static void
+take_value(char *const *values, void *value)
+{
+	*(char **) value = pstrdup(values[0]);
+}
+
+char *
+pgr_query_value(PgrQuery *query, const char *sql)
+{
+	char *value = "";
+
+	return pgr_query_ask(query, sql, take_value, &value) ? value : "";
+}
+
 void
 pgr_query_mend_password(const char *conninfo, bool other_site)
 {

@@ -53,4 +53,7 @@ extern PgrServer pgr_query_server(const PgrQuery *query);
 typedef void (*PgrRow)(char *const *values, void *argument);
 extern bool pgr_query_ask(PgrQuery *query, const char *sql, PgrRow row, void *argument);
 
+/* For a query of one value: that, palloc'd.  Empty if it is null, if there is no row, or if the query failed. */
+extern char *pgr_query_value(PgrQuery *query, const char *sql);
+
 #endif /* PGR_QUERY_H */

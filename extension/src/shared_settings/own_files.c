@@ -69,17 +69,8 @@ pgr_own_files_init(void)
 		"", PGC_INTERNAL, GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE | GUC_DISALLOW_IN_FILE, NULL, NULL, show_files);
 }
 
-static void
-take_files(char *const *values, void *argument)
-{
-	*(char **) argument = pstrdup(values[0]);
-}
-
 char *
 pgr_own_files_ask(PgrQuery *query)
 {
-	char *files = "";
-
-	(void) pgr_query_ask(query, "SELECT pg_catalog.current_setting('pg_replica.files', true)", take_files, &files);
-	return files;
+	return pgr_query_value(query, "SELECT pg_catalog.current_setting('pg_replica.files', true)");
 }

@@ -38,13 +38,7 @@
 /* A node that would not start tries again every 5 seconds. */
 #define LIMIT_MS 20000
 
-#define HAS_REPLAYED "SELECT WHERE pg_catalog.pg_lsn_ge(pg_catalog.pg_last_wal_replay_lsn(), '%X/%X')"
-
-static void
-note_row(char *const *values, void *argument)
-{
-	*(bool *) argument = true;
-}
+#define HAS_REPLAYED "SELECT 'yes' WHERE pg_catalog.pg_lsn_ge(pg_catalog.pg_last_wal_replay_lsn(), '%X/%X')"
 
 /* Asks each other node that holds data.  Returns false if one does not answer, or has not replayed up to "lsn". */
 static bool
@@ -58,7 +52,6 @@ others_agree(const PgrLowering *lowering, XLogRecPtr lsn)
 	{
 		int node = pgr_node_number(pgr_table_value(&members, row, "node"));
 		char *state = pgr_table_value(&members, row, "state");
-		bool has_replayed = false;
 		char *files = "";
 		PgrQuery query;
 
@@ -67,8 +60,7 @@ others_agree(const PgrLowering *lowering, XLogRecPtr lsn)
 			continue;
 		if (pgr_check_connect(&query, node, LIMIT_MS))
 		{
-			if (pgr_query_ask(&query, psprintf(HAS_REPLAYED, LSN_FORMAT_ARGS(lsn)), note_row, &has_replayed) &&
-				has_replayed)
+			if (pgr_query_value(&query, psprintf(HAS_REPLAYED, LSN_FORMAT_ARGS(lsn)))[0] != '\0')
 				files = pgr_own_files_ask(&query);
 			pgr_query_close(&query);
 		}
