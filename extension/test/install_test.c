@@ -87,7 +87,7 @@ void
 pgr_problem_add(PgrProblems *problems, bool fatal, const char *setting, const char *value, const char *fix,
 				const char *format, ...)
 {
-	PgrProblem *one = &problems->out[problems->n++];
+	PgrProblem *one = &problems->all[problems->n++];
 	va_list values;
 
 	one->fatal = fatal;
@@ -177,8 +177,7 @@ test_mistakes(void)
 static void
 test_setting(void)
 {
-	PgrProblem found[PGR_MAX_PROBLEMS];
-	PgrProblems problems = {.out = found, .max = PGR_MAX_PROBLEMS};
+	PgrProblems problems = {0};
 
 	pgr_nodes = " a=a:5432/7432, b=b:5432/7432, , c=c:5432/7432, ";
 	pgr_node_name = "a";
@@ -186,7 +185,7 @@ test_setting(void)
 	CHECK(problems.n == 0 && pgr_config.n_nodes == 3);
 	pgr_nodes = " , ";
 	pgr_nodes_configure(&problems, &pgr_config);
-	CHECK(problems.n > 0 && says(found[0].problem, "it is not set"));
+	CHECK(problems.n > 0 && says(problems.all[0].problem, "it is not set"));
 	pgr_nodes = pgr_node_name = "";
 }
 

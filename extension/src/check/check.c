@@ -108,10 +108,10 @@ static const char *const settings[] = {
 };
 
 static bool
-is_among(const char *setting, const PgrProblem *problems, int n)
+is_among(const char *setting, const PgrProblems *problems)
 {
-	for (int i = 0; i < n; i++)
-		if (strcmp(problems[i].setting, setting) == 0)
+	for (int i = 0; i < problems->n; i++)
+		if (strcmp(problems->all[i].setting, setting) == 0)
 			return true;
 	return false;
 }
@@ -400,13 +400,13 @@ report_rewound(PgrReport *to)
 void
 pgr_check_report_all(PgrReport *to)
 {
-	PgrProblem *problems = palloc(sizeof(PgrProblem) * PGR_MAX_PROBLEMS);
-	int n = pgr_configuration_problems(problems, PGR_MAX_PROBLEMS);
+	PgrProblems *problems = palloc0(sizeof(PgrProblems));
 
+	pgr_configuration_problems(problems);
 	if (pgr_config.valid)
-		n += pgr_rejoin_problems(problems + n, PGR_MAX_PROBLEMS - n);
-	for (int i = 0; i < n; i++)
-		pgr_check_report(to, problems[i].setting, problems[i].value, false, problems[i].problem, problems[i].fix);
+		pgr_rejoin_problems(problems);
+	for (const PgrProblem *it = problems->all; it < problems->all + problems->n; it++)
+		pgr_check_report(to, it->setting, it->value, false, it->problem, it->fix);
 	report_core(to);
 	report_findings(to);
 	report_replay(to);
@@ -455,7 +455,7 @@ pgr_check_report_all(PgrReport *to)
 	{
 		const char *value = GetConfigOption(settings[i], true, false);
 
-		if (value != NULL && !is_among(settings[i], problems, n))
+		if (value != NULL && !is_among(settings[i], problems))
 			pgr_check_report(to, settings[i], value, true, "", "");
 	}
 }

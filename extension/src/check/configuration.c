@@ -324,12 +324,12 @@ fatal_first(PgrProblems *problems)
 
 	for (int i = 0; i < problems->n; i++)
 	{
-		PgrProblem problem = problems->out[i];
+		PgrProblem problem = problems->all[i];
 
 		if (!problem.fatal)
 			continue;
-		memmove(&problems->out[front + 1], &problems->out[front], sizeof(PgrProblem) * (i - front));
-		problems->out[front++] = problem;
+		memmove(&problems->all[front + 1], &problems->all[front], sizeof(PgrProblem) * (i - front));
+		problems->all[front++] = problem;
 	}
 }
 
@@ -343,27 +343,24 @@ pgr_configuration_check_files(PgrProblems *problems)
 
 /*
  * Parses the settings into *config (n_nodes, nodes, self, listen_port) and lists
- * what is wrong, what matters most first.  Returns how many.
+ * what is wrong, what matters most first.
  */
-static int
-examine(PgrConfig *config, PgrProblem *out, int max)
+static void
+examine(PgrConfig *config, PgrProblems *problems)
 {
-	PgrProblems problems = {.out = out, .n = 0, .max = max};
-
 	if (pgr_config.original != NULL)
-		pgr_problem_add(&problems, true, "pg_replica.state_dir", pgr_state_dir,
+		pgr_problem_add(problems, true, "pg_replica.state_dir", pgr_state_dir,
 						"To look at the copy, do nothing. If it is to replace the node's data, stop both servers, "
 						"rename the other directory, and start this server on the node's port.",
 						"it belongs to data directory \"%s\", so this one is a copy", pgr_config.original);
-	pgr_problems_add_rejected(&problems);
-	pgr_nodes_configure(&problems, config);
-	pgr_configuration_check_files(&problems);
-	check_encryption(&problems);
-	check_http(&problems);
-	check_server(&problems);
-	check_synchronous(&problems, config);
-	fatal_first(&problems);
-	return problems.n;
+	pgr_problems_add_rejected(problems);
+	pgr_nodes_configure(problems, config);
+	pgr_configuration_check_files(problems);
+	check_encryption(problems);
+	check_http(problems);
+	check_server(problems);
+	check_synchronous(problems, config);
+	fatal_first(problems);
 }
 
 /* A command or a connection string may hold a password. */
@@ -380,8 +377,7 @@ may_hold_secret(const char *setting)
 void
 pgr_configuration_load(void)
 {
-	PgrProblem *problems;
-	int n;
+	PgrProblems *problems;
 
 	pgr_config.configured = pgr_node_name[0] != '\0' || pgr_nodes[0] != '\0';
 	if (!pgr_config.configured)
@@ -394,14 +390,15 @@ pgr_configuration_load(void)
 
 	/* before pgr_settings_force() takes them away */
 	note_overridden();
-	problems = palloc(sizeof(PgrProblem) * PGR_MAX_PROBLEMS);
-	n = examine(&pgr_config, problems, PGR_MAX_PROBLEMS);
-	pgr_config.valid = n == 0 || !problems[0].fatal;
+	problems = palloc0(sizeof(PgrProblems));
+	examine(&pgr_config, problems);
+	pgr_config.valid = problems->n == 0 || !problems->all[0].fatal;
 	if (!pgr_config.valid)
-		snprintf(pgr_config.mistake, sizeof(pgr_config.mistake), "%s: %s", problems[0].setting, problems[0].problem);
-	for (int i = 0; i < n; i++)
+		snprintf(pgr_config.mistake, sizeof(pgr_config.mistake), "%s: %s", problems->all[0].setting,
+				 problems->all[0].problem);
+	for (int i = 0; i < problems->n; i++)
 	{
-		PgrProblem *problem = &problems[i];
+		PgrProblem *problem = &problems->all[i];
 
 		/* LOG, because log_min_messages = error hides a WARNING */
 		ereport(LOG, (errmsg("pg_replica %s: %s: %s",
@@ -420,19 +417,16 @@ pgr_configuration_load(void)
 					  errhint("Fix what the lines above name and restart the server.")));
 }
 
-int
-pgr_configuration_problems(PgrProblem *out, int max)
+void
+pgr_configuration_problems(PgrProblems *problems)
 {
 	static PgrConfig scratch;
-	PgrProblems problems = {.out = out, .n = 0, .max = max};
 
-	if (!pgr_config.configured)
-	{
-		pgr_problem_add(&problems, true, "shared_preload_libraries", "",
+	if (pgr_config.configured)
+		examine(&scratch, problems);
+	else
+		pgr_problem_add(problems, true, "shared_preload_libraries", "",
 						"Add pg_replica to shared_preload_libraries, set pg_replica.node_name and pg_replica.nodes, "
 						"and restart the server.",
 						"pg_replica is not preloaded, or not configured");
-		return problems.n;
-	}
-	return examine(&scratch, out, max);
 }

@@ -9,16 +9,13 @@
 
 extern void pgr_configuration_load(void); /* in _PG_init: fill pgr_config, log */
 
-/*
- * Look at everything again and list what is wrong, most important first.
- * Returns how many; never throws, callable from any process.
- */
-extern int pgr_configuration_problems(PgrProblem *out, int max);
+/* Looks at everything again and lists what is wrong, most important first.  Never throws, callable from any process. */
+extern void pgr_configuration_problems(PgrProblems *problems);
 
 /* The part that is about files and directories. */
 extern void pgr_configuration_check_files(PgrProblems *problems);
 
 /* check/rejoin_needs.c: in a session; what other nodes will need of this server. */
-extern int pgr_rejoin_problems(PgrProblem *out, int max);
+extern void pgr_rejoin_problems(PgrProblems *problems);
 
 #endif /* PGR_CONFIGURATION_H */

@@ -171,20 +171,17 @@ check_directory(PgrProblems *problems, const char *directory)
 	}
 }
 
-int
-pgr_rejoin_problems(PgrProblem *out, int max)
+void
+pgr_rejoin_problems(PgrProblems *problems)
 {
-	PgrProblems problems = {.out = out, .n = 0, .max = max};
-
 	/* A witness is the source of nobody's data, and neither is a server that waits for its first copy. */
 	if (pgr_witness ||
 		(pgr_consent_given(GetSystemIdentifier(), 0) && !OidIsValid(get_role_oid(pgr_replication_user, true))))
-		return 0;
-	check_role(&problems);
-	check_host_names(&problems);
-	check_directory(&problems, ".");
-	check_directory(&problems, XLOGDIR);
+		return;
+	check_role(problems);
+	check_host_names(problems);
+	check_directory(problems, ".");
+	check_directory(problems, XLOGDIR);
 	pgr_file_foreach (link, "pg_tblspc", NULL)
-		check_directory(&problems, link.path);
-	return problems.n;
+		check_directory(problems, link.path);
 }

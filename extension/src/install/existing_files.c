@@ -75,8 +75,8 @@ is_to_be_made(const PgrInstallation *it, const char *setting)
 void
 pgr_existing_files_check(const PgrInstallation *it)
 {
-	PgrProblem *found = palloc0(sizeof(PgrProblem) * PGR_MAX_PROBLEMS);
-	PgrProblems problems = {.out = found, .n = 0, .max = PGR_MAX_PROBLEMS};
+	PgrProblems *problems = palloc0(sizeof(PgrProblems));
+	const PgrProblem *found = problems->all;
 	char *secret_file = pgr_secret_file;
 	char *state_dir = pgr_state_dir;
 	char *passfile = pgr_passfile;
@@ -84,11 +84,11 @@ pgr_existing_files_check(const PgrInstallation *it)
 	pgr_secret_file = it->secret_file;
 	pgr_state_dir = it->state_dir;
 	pgr_passfile = it->passfile;
-	pgr_configuration_check_files(&problems);
+	pgr_configuration_check_files(problems);
 	pgr_secret_file = secret_file;
 	pgr_state_dir = state_dir;
 	pgr_passfile = passfile;
-	for (int i = 0; i < problems.n; i++)
+	for (int i = 0; i < problems->n; i++)
 		if (!is_to_be_made(it, found[i].setting))
 			REFUSE(errmsg("\"%s\" cannot be used: %s", found[i].value, found[i].problem),
 				   errdetail("The server would refuse writes after its restart."), errhint("%s", found[i].fix));

@@ -285,23 +285,23 @@ own_name(const PgrConfig *config)
 static void
 examine(PgrInstallation *it, const char *name)
 {
-	PgrProblem *found = palloc0(sizeof(PgrProblem) * PGR_MAX_PROBLEMS);
-	PgrProblems problems = {.out = found, .n = 0, .max = PGR_MAX_PROBLEMS};
+	PgrProblems *problems = palloc0(sizeof(PgrProblems));
+	const PgrProblem *found = problems->all;
 	char *nodes = pgr_nodes;
 	char *node_name = pgr_node_name;
 
 	pgr_nodes = it->nodes;
 	pgr_node_name = unconstify(char *, name);
-	pgr_nodes_configure(&problems, &it->config);
+	pgr_nodes_configure(problems, &it->config);
 	pgr_nodes = nodes;
 	pgr_node_name = node_name;
-	for (int i = 0; i < problems.n; i++)
+	for (int i = 0; i < problems->n; i++)
 		if (found[i].fatal && strcmp(found[i].setting, "pg_replica.node_name") != 0)
 			ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 							errmsg("the list of servers cannot be used: %s", found[i].problem),
 							found[i].value[0] != '\0' ? errdetail("The value is \"%s\".", found[i].value) : 0,
 							errhint("%s", found[i].fix)));
-	for (int i = 0; i < problems.n && name[0] == '\0'; i++)
+	for (int i = 0; i < problems->n && name[0] == '\0'; i++)
 		if (!found[i].fatal)
 			ereport(WARNING, (errmsg("%s", found[i].problem), errhint("%s", found[i].fix)));
 }

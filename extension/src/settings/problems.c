@@ -26,9 +26,9 @@ pgr_problem_add(PgrProblems *problems, bool fatal, const char *setting, const ch
 	PgrProblem *problem;
 	va_list arguments;
 
-	if (problems->n >= problems->max)
+	if (problems->n >= PGR_MAX_PROBLEMS)
 		return;
-	problem = &problems->out[problems->n++];
+	problem = &problems->all[problems->n++];
 	problem->fatal = fatal;
 	strlcpy(problem->setting, setting, sizeof(problem->setting));
 	strlcpy(problem->value, value, sizeof(problem->value));

@@ -24,9 +24,8 @@ typedef struct PgrProblem
 
 typedef struct PgrProblems
 {
-	PgrProblem *out;
 	int n;
-	int max;
+	PgrProblem all[PGR_MAX_PROBLEMS];
 } PgrProblems;
 
 extern void pgr_problem_add(PgrProblems *problems, bool fatal, const char *setting, const char *value, const char *fix,
