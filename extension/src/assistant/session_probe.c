@@ -27,6 +27,7 @@
 #include "postmaster/postmaster.h"
 
 #include "assistant/assistant.h"
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "base/cpu_times.h"
 #include "base/text.h"
@@ -95,15 +96,13 @@ session_request(char *packet, size_t size)
 {
 	struct passwd *account = session.refusals % 2 == 0 ? getpwuid(geteuid()) : NULL;
 	int length;
-	uint32 head[2];
 
 	length = 9 + snprintf(packet + 8, size - 8,
 						  "user%c%s%cdatabase%c" PGR_DATABASE "%capplication_name%cpg_replica probe%coptions%c%s%c", 0,
 						  account != NULL ? account->pw_name : pgr_replication_user, 0, 0, 0, 0, 0, 0,
 						  account != NULL ? NO_TRIGGERS : "", 0);
-	head[0] = pg_hton32(length);
-	head[1] = pg_hton32(PG_PROTOCOL(3, 0));
-	memcpy(packet, head, sizeof(head));
+	pgr_store_u32((uint8 *) packet, length);
+	pgr_store_u32((uint8 *) packet + 4, PG_PROTOCOL(3, 0));
 	return length;
 }
 
@@ -115,10 +114,8 @@ verdict_in(const char *answer, size_t length)
 
 	while (end - answer >= 5)
 	{
-		uint32 size;
+		uint32 size = pgr_load_u32((const uint8 *) answer + 1);
 
-		memcpy(&size, answer + 1, sizeof(size));
-		size = pg_ntoh32(size);
 		if (size >= end - answer)
 			return NULL;
 		if (*answer == 'Z' || *answer == 'E' || (*answer == 'R' && memcmp(answer + 5, "\0\0\0\0", 4) != 0))
@@ -224,15 +221,11 @@ try_session(int fd)
 static const char *
 ask(int fd)
 {
-	struct
-	{
-		uint32 length;
-		uint32 code;
-	} request = {pg_hton32(8), pg_hton32(NEGOTIATE_SSL_CODE)};
+	uint32 request[] = {pg_hton32(8), pg_hton32(NEGOTIATE_SSL_CODE)};
 	struct pollfd wait = {.fd = fd, .events = POLLIN};
 	char answer;
 
-	if (send(fd, &request, sizeof(request), MSG_NOSIGNAL) != sizeof(request))
+	if (send(fd, request, sizeof(request), MSG_NOSIGNAL) != sizeof(request))
 		return NULL; /* it hung up: that is no silence */
 	if (poll(&wait, 1, ANSWER_WITHIN_MS) <= 0)
 		return pg_atomic_read_u32(&pgr_assistant->reloads_passphrase) != 0 ? SILENCE PASSPHRASE_HINT : SILENCE;

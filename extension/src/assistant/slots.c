@@ -100,11 +100,8 @@ advance_slot(void *argument)
 	PgrAcquireSlot(wish->name);
 	if (MyReplicationSlot->data.restart_lsn < target)
 	{
-		SpinLockAcquire(&MyReplicationSlot->mutex);
-		MyReplicationSlot->data.restart_lsn = target;
-		SpinLockRelease(&MyReplicationSlot->mutex);
+		keep_wal_from(target);
 		ReplicationSlotMarkDirty();
-		ReplicationSlotsComputeRequiredLSN();
 	}
 	ReplicationSlotRelease();
 }

@@ -100,28 +100,15 @@ check_secret(PgrProblems *problems)
 		pgr_problem_add(problems, true, name, pgr_secret_file, fix, "%s", problem);
 }
 
-static bool
-is_inside(const char *path, const char *directory)
-{
-	size_t length = strlen(directory);
-
-	return strncmp(path, directory, length) == 0 && (path[length] == '/' || path[length] == '\0');
-}
-
 /* The state directory does not exist: can it be made, and where would it be? */
 static bool
 check_parent(PgrProblems *problems, char *real)
 {
 	char parent[MAXPGPATH];
-	char *slash;
 
 	strlcpy(parent, pgr_state_dir, sizeof(parent));
 	canonicalize_path(parent);
-	slash = strrchr(parent, '/');
-	if (slash == NULL || slash == parent)
-		strlcpy(parent, "/", sizeof(parent));
-	else
-		*slash = '\0';
+	get_parent_directory(parent);
 	if (realpath(parent, real) != NULL && access(parent, W_OK | X_OK) == 0)
 		return true;
 
@@ -161,7 +148,7 @@ check_state_directory(PgrProblems *problems)
 						"the directory has owner %u and mode %04o", (unsigned) info.st_uid,
 						(unsigned) (info.st_mode & 07777));
 
-	if (DataDir != NULL && realpath(DataDir, data) != NULL && is_inside(real, data))
+	if (DataDir != NULL && realpath(DataDir, data) != NULL && path_is_prefix_of_path(data, real))
 		pgr_problem_add(
 			problems, true, name, pgr_state_dir,
 			"Use a directory outside: rewinding or cloning this node would overwrite its vote with another node's.",

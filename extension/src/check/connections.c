@@ -12,6 +12,7 @@
 #include "nodes/value.h"
 #include "replication/slot.h"
 
+#include "assistant/assistant.h"
 #include "check/differences.h"
 #include "check/subjects.h"
 #include "remote/check_connections.h"
@@ -232,18 +233,12 @@ report_other_cluster(PgrReport *to)
 static bool
 has_slot_of_a_follower(void)
 {
-	bool found = false;
+	ReplicationSlot slot;
 
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots && !found; i++)
-	{
-		const ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-
-		found =
-			slot->in_use && strncmp(NameStr(slot->data.name), PGR_FOLLOWER_PREFIX, strlen(PGR_FOLLOWER_PREFIX)) == 0;
-	}
-	LWLockRelease(ReplicationSlotControlLock);
-	return found;
+	for (int i = 0; pgr_slot_next(&i, &slot);)
+		if (strncmp(NameStr(slot.data.name), PGR_FOLLOWER_PREFIX, strlen(PGR_FOLLOWER_PREFIX)) == 0)
+			return true;
+	return false;
 }
 
 /* This node notices the promotion of a standby cluster only if it reaches the node that is promoted there. */

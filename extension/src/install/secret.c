@@ -12,6 +12,7 @@
 #include <ctype.h>
 
 #include "access/xlog.h"
+#include "common/string.h"
 #include "storage/lwlock.h"
 #include "storage/shmem.h"
 
@@ -102,9 +103,7 @@ pgr_secret_given(const char *text)
 
 	/* an operator's own, which the nodes take as it is, but for a line end */
 	secret = pstrdup(text);
-	length = strlen(secret);
-	while (length > 0 && (secret[length - 1] == '\n' || secret[length - 1] == '\r'))
-		secret[--length] = '\0';
+	length = pg_strip_crlf(secret);
 	/* A text in UTF-16 has its first zero byte right after the byte order mark. */
 	if (length < PGR_SECRET_MIN && (strncmp(secret, "\xFF\xFE", 2) == 0 || strncmp(secret, "\xFE\xFF", 2) == 0))
 		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE), errmsg("the secret file is in UTF-16"),

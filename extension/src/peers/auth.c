@@ -207,9 +207,3 @@ pgr_auth_session_mac(const uint8 key[PGR_MAC_SIZE], const uint8 *head, size_t he
 		   pg_hmac_update(context, head, head_length) == 0 && pg_hmac_update(context, body, body_length) == 0 &&
 		   pg_hmac_final(context, mac, PGR_MAC_SIZE) == 0;
 }
-
-bool
-pgr_auth_nonce(uint8 nonce[PGR_NONCE_SIZE])
-{
-	return pg_strong_random(nonce, PGR_NONCE_SIZE);
-}

@@ -48,8 +48,6 @@ extern bool pgr_auth_session_mac(const uint8 key[PGR_MAC_SIZE], const uint8 *hea
 /* Takes the same time wherever the difference is. */
 #define pgr_auth_equal(a, b, length) (CRYPTO_memcmp(a, b, length) == 0)
 
-extern bool pgr_auth_nonce(uint8 nonce[PGR_NONCE_SIZE]);
-
 /*
  * What an editor may have added to the loaded secret, as the end of a message; or nothing.  It is not taken off,
  * because a cluster whose files all have it would get another secret with the first upgraded node.

@@ -85,7 +85,7 @@ write_hello(uint8 *hello, int node)
 	strlcpy((char *) hello + HELLO_TO, pgr_config.nodes[node].name, PGR_NAME_SIZE);
 	pgr_store_u32(hello + HELLO_LIST, pgr_handshake_list);
 	pgr_store_u64(hello + HELLO_START, (uint64) pgr_connections_start_number);
-	return pgr_auth_nonce(hello + HELLO_NONCE);
+	return pg_strong_random(hello + HELLO_NONCE, PGR_NONCE_SIZE);
 }
 
 bool
@@ -228,7 +228,7 @@ on_hello(PgrConnection *c, const uint8 *hello, const char **problem)
 	challenge[CHALLENGE_NOTE] = pgr_handshake_note;
 	challenge[CHALLENGE_VERDICT] = (uint8) verdict;
 	pgr_store_u64(challenge + CHALLENGE_START, (uint64) pgr_connections_start_number);
-	if (!pgr_auth_nonce(challenge + CHALLENGE_NONCE))
+	if (!pg_strong_random(challenge + CHALLENGE_NONCE, PGR_NONCE_SIZE))
 	{
 		*problem = "no random number could be made";
 		return false;

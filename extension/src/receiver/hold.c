@@ -17,6 +17,7 @@
 #include "replication/walreceiver.h"
 #include "storage/latch.h"
 
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "base/process.h"
 #include "fence/confirmed.h"
@@ -83,10 +84,7 @@ pgr_hold_take_mark(const char *message, int length)
 		return false;
 	is_first_message = false;
 	if (is_mark)
-	{
-		memcpy(&mark, message + PGR_MARK_POSITION_AT, sizeof(mark));
-		mark = ~pg_ntoh64(mark);
-	}
+		mark = ~pgr_load_u64((const uint8 *) message + PGR_MARK_POSITION_AT);
 	if (mark == PGR_MARK_OWN_FLUSH)
 		pg_atomic_write_u64(&pgr_confirmed->credit, mark);
 	else

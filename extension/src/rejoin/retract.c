@@ -66,10 +66,7 @@ pgr_retract(TimeLineID timeline, XLogRecPtr fork, char *why, size_t why_size)
 		return pgr_fail(why, why_size, "reading " XLOG_CONTROL_FILE " failed: %m");
 	hindrance = look(&control, &lost, &facts);
 	if (hindrance != PGR_NOTHING_HINDERS)
-	{
-		strlcpy(why, pgr_retract_hindrance_words(hindrance), why_size);
-		return false;
-	}
+		return pgr_fail(why, why_size, "%s", pgr_retract_hindrance_words(hindrance));
 	if (!facts.has_lost_wal)
 		return !pgr_retract_was_begun(timeline, fork) || pgr_retract_cut(timeline, fork) ||
 			   pgr_fail(why, why_size, "cutting its WAL failed: %m");

@@ -223,13 +223,13 @@ take_history(PgrOtherCluster *seen, char *text, TimeLineID timeline)
 	seen->n_steps = 0;
 	for (char *line = strsep(&rest, "\n"); line != NULL; line = strsep(&rest, "\n"))
 	{
-		unsigned int number, high, low;
+		PgrOtherStep step;
 
-		if (sscanf(line, "%u\t%X/%X", &number, &high, &low) != 3)
+		if (!pgr_history_line(line, &step.timeline, &step.end))
 			continue;
 		if (seen->n_steps == PGR_OTHER_STEPS - 1)
 			memmove(seen->steps, seen->steps + 1, --seen->n_steps * sizeof(PgrOtherStep));
-		seen->steps[seen->n_steps++] = (PgrOtherStep){number, ((uint64) high << 32) | low};
+		seen->steps[seen->n_steps++] = step;
 	}
 	seen->steps[seen->n_steps++] = (PgrOtherStep){timeline, InvalidXLogRecPtr};
 }

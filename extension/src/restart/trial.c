@@ -195,10 +195,8 @@ try_start(char *why, size_t size)
 	if (!pgr_trial_setting("data_directory", why, size))
 		return false;
 	if (stat(".", &here) != 0 || stat(why, &there) != 0 || here.st_dev != there.st_dev || here.st_ino != there.st_ino)
-	{
-		strlcpy(why, "data_directory names another directory: stop and start this server by hand for that", size);
-		return false;
-	}
+		return pgr_fail(why, size,
+						"data_directory names another directory: stop and start this server by hand for that");
 	if (!load_libraries(&output))
 		return false;
 	if (output.has_verdict)
