@@ -239,18 +239,13 @@ pgr_probe_loop(void)
 static uint64
 sectors_written(dev_t device)
 {
-	char path[64];
-	char text[256] = "";
+	char text[256];
 	char *rest = text;
 	uint64 field = 0;
-	int fd;
 
-	snprintf(path, sizeof(path), "/sys/dev/block/%u:%u/stat", major(device), minor(device));
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd >= 0 && read(fd, text, sizeof(text) - 1) > 0)
+	if (pgr_file_read_start(pgr_sprintf("/sys/dev/block/%u:%u/stat", major(device), minor(device)), text, sizeof(text)))
 		for (int i = 0; i < 7; i++)
 			field = strtoull(rest, &rest, 10);
-	pgr_file_close(&fd);
 	return field;
 }
 

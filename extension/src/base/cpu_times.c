@@ -9,22 +9,16 @@
 
 #include "base/cpu_times.h"
 #include "base/files.h"
+#include "base/text.h"
 
 /* The text after "label" at the beginning of a file in /proc/PID, until the next call; empty if there is none. */
 static const char *
 text_after(pid_t pid, const char *file, const char *label)
 {
 	static char text[128];
-	char path[64];
 	const char *found;
-	ssize_t length;
-	int fd;
 
-	snprintf(path, sizeof(path), "/proc/%d/%s", (int) pid, file);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	length = fd < 0 ? 0 : read(fd, text, sizeof(text) - 1);
-	pgr_file_close(&fd);
-	text[Max(length, 0)] = '\0';
+	(void) pgr_file_read_start(pgr_sprintf("/proc/%d/%s", (int) pid, file), text, sizeof(text));
 	found = strstr(text, label);
 	return found != NULL ? found + strlen(label) : "";
 }

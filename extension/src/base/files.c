@@ -123,6 +123,17 @@ pgr_file_read(const char *path, size_t limit, size_t *length)
 }
 
 bool
+pgr_file_read_start(const char *path, char *text, size_t size)
+{
+	int fd PGR_CLOSES = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t length = fd < 0 ? -1 : read(fd, text, size - 1);
+
+	text[Max(length, 0)] = '\0';
+	/* cppcheck-suppress resourceLeak ; PGR_CLOSES */
+	return length > 0;
+}
+
+bool
 pgr_file_exists(const char *path)
 {
 	struct stat status;

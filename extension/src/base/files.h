@@ -24,6 +24,9 @@ extern bool pgr_file_write(const char *path, const void *content, size_t length)
 /* malloc'd and ended by a zero byte, or NULL; at most "limit" bytes. */
 extern char *pgr_file_read(const char *path, size_t limit, size_t *length);
 
+/* The beginning of a file that may have no size, as in /proc, as a text.  False, and empty: nothing was read. */
+extern bool pgr_file_read_start(const char *path, char *text, size_t size);
+
 /* If the disk fails, the first is false and the second true.  Ask the one with which an error does no harm. */
 extern bool pgr_file_exists(const char *path);
 extern bool pgr_file_may_exist(const char *path);

@@ -96,10 +96,10 @@ used_ms(pid_t pid)
 static int64
 stat_field(pid_t pid, int wanted)
 {
-	char text[1024] = "";
-	int fd PGR_CLOSES = open(pgr_sprintf("/proc/%d/stat", (int) pid), O_RDONLY | O_CLOEXEC);
+	char text[1024];
+	bool exists = pgr_file_read_start(pgr_sprintf("/proc/%d/stat", (int) pid), text, sizeof(text));
 	/* The second field is a name in parentheses, which may have spaces. */
-	const char *field = fd >= 0 && read(fd, text, sizeof(text) - 1) > 0 ? strrchr(text, ')') : NULL;
+	const char *field = exists ? strrchr(text, ')') : NULL;
 
 	for (int number = 2; field != NULL && number < wanted; number++)
 		field = strchr(field + 1, ' ');

@@ -271,12 +271,9 @@ check_files(void)
 static long
 number_in(const char *directory, const char *name)
 {
-	FILE *file = fopen(psprintf("%s/%s", directory, name), "r");
-	char line[32] = "";
+	char text[32];
 
-	if (file != NULL && fgets(line, sizeof(line), file) == NULL)
-		line[0] = '\0';
-	return atol(line);
+	return pgr_file_read_start(psprintf("%s/%s", directory, name), text, sizeof(text)) ? atol(text) : 0;
 }
 
 /* The running server may use huge pages itself, so all of them count, not only those that are free. */

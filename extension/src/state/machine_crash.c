@@ -17,26 +17,14 @@
 #define OF_KERNEL "/proc/sys/kernel/random/boot_id"
 #define IDENTIFIER_SIZE 64
 
-/* A file in /proc has no size before it is read.  False if there is nothing. */
-static bool
-read_identifier(const char *path, char *out)
-{
-	int file = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t length = file < 0 ? -1 : read(file, out, IDENTIFIER_SIZE - 1);
-
-	if (file >= 0)
-		close(file);
-	out[Max(length, 0)] = '\0';
-	return length > 0;
-}
-
 /* A boot that cannot be identified counts as another one. */
 static bool
 is_same_boot(char *current)
 {
 	char noted[IDENTIFIER_SIZE];
 
-	return read_identifier(OF_KERNEL, current) && read_identifier(NOTED, noted) && strcmp(noted, current) == 0;
+	return pgr_file_read_start(OF_KERNEL, current, IDENTIFIER_SIZE) &&
+		   pgr_file_read_start(NOTED, noted, IDENTIFIER_SIZE) && strcmp(noted, current) == 0;
 }
 
 void
