@@ -199,7 +199,6 @@ _PG_init(void)
 	pgr_facts_init();
 	pgr_own_files_init();
 	pgr_worker_init();
-	pgr_worker_register();
 	pgr_auth_init();
 	pgr_other_init();
 	pgr_nodes_init();

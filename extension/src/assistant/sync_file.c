@@ -25,6 +25,12 @@
 #define NAMES "synchronous_standby_names"
 #define GENERATION "pg_replica.sync_generation"
 
+typedef struct Writing
+{
+	char text[PGR_SYNC_TEXT_SIZE];
+	uint32 generation; /* the last one, and then that of this text */
+} Writing;
+
 /* PostgreSQL cannot wait for one of the nodes and for a backup server as well. */
 static void
 warn_of_replacing(const char *former)
@@ -41,14 +47,15 @@ warn_of_replacing(const char *former)
  *		The text comes before its generation, so that a process has read the
  *		text when it publishes the number, which nobody has seen before.
  */
-static uint32
-write_settings(const char *text, uint32 last_generation)
+static void
+write_settings(void *argument)
 {
+	Writing *writing = argument;
 	ConfigVariable *present;
 	const char *former;
-	uint32 generation = last_generation;
+	uint32 generation = writing->generation;
 	char number[16];
-	PgrNewSetting settings[] = {{NAMES, text}, {GENERATION, number}};
+	PgrNewSetting settings[] = {{NAMES, writing->text}, {GENERATION, number}};
 
 	LWLockAcquire(AutoFileLock, LW_EXCLUSIVE);
 	present = pgr_auto_conf_read();
@@ -61,21 +68,7 @@ write_settings(const char *text, uint32 last_generation)
 	LWLockRelease(AutoFileLock);
 	former = pgr_conf_value(present, NAMES);
 	warn_of_replacing(former != NULL ? former : pgr_sync_names());
-	return generation;
-}
-
-typedef struct Writing
-{
-	char text[PGR_SYNC_TEXT_SIZE];
-	uint32 generation;
-} Writing;
-
-static void
-write_file(void *argument)
-{
-	Writing *writing = argument;
-
-	writing->generation = write_settings(writing->text, writing->generation);
+	writing->generation = generation;
 }
 
 void
@@ -99,7 +92,7 @@ pgr_sync_write(void)
 	if (!wanted)
 		return;
 
-	done = pgr_guarded(write_file, &writing, error, sizeof(error));
+	done = pgr_guarded(write_settings, &writing, error, sizeof(error));
 	SpinLockAcquire(&sync->mutex);
 	if (done)
 	{

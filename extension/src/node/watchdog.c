@@ -134,9 +134,8 @@ void
 pgr_watchdog_main(Datum argument)
 {
 	int64 begun = pgr_now_ms();
-	Watch watch;
+	Watch watch = {0};
 
-	memset(&watch, 0, sizeof(watch));
 	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
 	BackgroundWorkerUnblockSignals();
 	while (!ShutdownRequestPending)

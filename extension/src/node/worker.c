@@ -56,11 +56,6 @@ pgr_worker_init(void)
 	if (pgr_stuck_fd < 0)
 		ereport(FATAL,
 				(errcode_for_file_access(), errmsg("pg_replica could not create the timer of its watchdog: %m")));
-}
-
-void
-pgr_worker_register(void)
-{
 	/* At once: a second of silence would cost a healthy primary its place. */
 	pgr_process_register_worker("pg_replica node", "pgr_node_worker_main", 0);
 	pgr_process_register_worker("pg_replica watchdog", "pgr_watchdog_main", 1);

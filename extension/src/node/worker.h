@@ -40,11 +40,8 @@ extern void pgr_loop_remember(uint32 followed, uint32 timeline, int64 commits_en
 
 extern PgrWorkerShared *pgr_worker;
 
-/* In _PG_init. */
+/* In _PG_init: the shared parts, and the registration of the node worker and the watchdog. */
 extern void pgr_worker_init(void);
-
-/* In _PG_init: registers the node worker and the watchdog. */
-extern void pgr_worker_register(void);
 
 /*
  * A timer that runs out when the loop has not turned for pgr_loop_stuck_after_ms():

@@ -163,12 +163,11 @@ shut_down(PgrRestartMode mode)
 static void
 on_restart_request(int signal_number, siginfo_t *info, void *context)
 {
-	PgrRestartShared *restart = pgr_restart;
 	int saved = errno;
 
-	if (getpid() == postmaster_pid && (uint32) info->si_pid == pg_atomic_read_u32(&restart->requester_pid) &&
-		pg_atomic_read_u32(&restart->mode) != PGR_RESTART_NONE)
-		shut_down(pg_atomic_read_u32(&restart->mode));
+	if (getpid() == postmaster_pid && (uint32) info->si_pid == pg_atomic_read_u32(&pgr_restart->requester_pid) &&
+		pg_atomic_read_u32(&pgr_restart->mode) != PGR_RESTART_NONE)
+		shut_down(pg_atomic_read_u32(&pgr_restart->mode));
 	errno = saved;
 }
 
@@ -196,7 +195,6 @@ may_wait_for_archiver(void)
 static void
 on_fast_limit(int signal_number, siginfo_t *info, void *context)
 {
-	PgrRestartShared *restart = pgr_restart;
 	int saved = errno;
 
 	if (getpid() == postmaster_pid && ((pgr_restart_stop_waits() && may_hand_over()) || may_wait_for_archiver()))
@@ -205,10 +203,11 @@ on_fast_limit(int signal_number, siginfo_t *info, void *context)
 		pgr_restart_go_on_stopping();
 	else if (getpid() == postmaster_pid && pgr_restart_is_under_way())
 	{
-		pg_atomic_write_u32(&restart->mode, PGR_RESTART_IMMEDIATE);
+		pg_atomic_write_u32(&pgr_restart->mode, PGR_RESTART_IMMEDIATE);
 		shut_down(PGR_RESTART_IMMEDIATE);
 	}
-	else if (getpid() == postmaster_pid && pgr_commits_wait() && pg_atomic_read_u32(&restart->operator_stop) == SIGINT)
+	else if (getpid() == postmaster_pid && pgr_commits_wait() &&
+			 pg_atomic_read_u32(&pgr_restart->operator_stop) == SIGINT)
 		pgr_process_call_handler(&old_quit, SIGQUIT, NULL);
 	errno = saved;
 }
@@ -216,13 +215,9 @@ on_fast_limit(int signal_number, siginfo_t *info, void *context)
 static void
 install(int signal_number, void (*handler)(int, siginfo_t *, void *), struct sigaction *old)
 {
-	struct sigaction action;
-
-	memset(&action, 0, sizeof(action));
-	action.sa_sigaction = handler;
 	/* Before 16 the postmaster works inside its handlers: none interrupts another. */
-	action.sa_mask = BlockSig;
-	action.sa_flags = SA_SIGINFO;
+	struct sigaction action = {.sa_sigaction = handler, .sa_mask = BlockSig, .sa_flags = SA_SIGINFO};
+
 	if (sigaction(signal_number, &action, old) != 0)
 		ereport(FATAL, (errmsg("pg_replica could not handle signal %d: %m", signal_number)));
 }
@@ -297,25 +292,24 @@ pgr_restart_init(void)
 bool
 pgr_restart_request(PgrRestartMode mode)
 {
-	PgrRestartShared *restart = pgr_restart;
-
 	/* Before a start the server is down already, and the helper takes the new order by itself. */
 	if (pgr_is_before_start)
 		return true;
 	/* An operator's stop stays an orderly one.  A primary that gives its place up waits for no session. */
-	if (pgr_restart_stop_waits() || (pg_atomic_read_u32(&restart->operator_stop) == SIGTERM && !RecoveryInProgress()))
+	if (pgr_restart_stop_waits() ||
+		(pg_atomic_read_u32(&pgr_restart->operator_stop) == SIGTERM && !RecoveryInProgress()))
 	{
-		pg_atomic_write_u32(&restart->stop_waits, SIGINT);
+		pg_atomic_write_u32(&pgr_restart->stop_waits, SIGINT);
 		pgr_restart_go_on_stopping();
 		return true;
 	}
-	if (pg_atomic_read_u32(&restart->operator_stop) != 0)
+	if (pg_atomic_read_u32(&pgr_restart->operator_stop) != 0)
 		return false;
-	pg_atomic_write_u32(&restart->requester_pid, MyProcPid);
-	if (mode > pg_atomic_read_u32(&restart->mode))
+	pg_atomic_write_u32(&pgr_restart->requester_pid, MyProcPid);
+	if (mode > pg_atomic_read_u32(&pgr_restart->mode))
 	{
-		pg_atomic_write_u64(&restart->requested_ms, pgr_now_ms());
-		pg_atomic_write_u32(&restart->mode, mode);
+		pg_atomic_write_u64(&pgr_restart->requested_ms, pgr_now_ms());
+		pg_atomic_write_u32(&pgr_restart->mode, mode);
 	}
 	pg_memory_barrier();
 	return kill(PostmasterPid, SIGUSR2) == 0;
@@ -343,11 +337,9 @@ sessions_remain(void)
 bool
 pgr_restart_watch(void)
 {
-	PgrRestartShared *restart = pgr_restart;
-
-	if (!pgr_restart_is_under_way() || pg_atomic_read_u32(&restart->mode) == PGR_RESTART_IMMEDIATE)
+	if (!pgr_restart_is_under_way() || pg_atomic_read_u32(&pgr_restart->mode) == PGR_RESTART_IMMEDIATE)
 		return false;
-	if (pgr_now_ms() - (int64) pg_atomic_read_u64(&restart->requested_ms) > PGR_FAST_LIMIT_MS)
+	if (pgr_now_ms() - (int64) pg_atomic_read_u64(&pgr_restart->requested_ms) > PGR_FAST_LIMIT_MS)
 	{
 		(void) pgr_restart_request(PGR_RESTART_IMMEDIATE);
 		return false;

@@ -43,19 +43,18 @@ pgr_restart_state_init(void)
 void
 pgr_restart_judge_start(bool crashed)
 {
-	PgrRestartShared *restart = pgr_restart;
-	int64 ready = (int64) pg_atomic_read_u64(&restart->ready_ms);
-	int64 failed = (int64) pg_atomic_read_u64(&restart->failed_ms);
+	int64 ready = (int64) pg_atomic_read_u64(&pgr_restart->ready_ms);
+	int64 failed = (int64) pg_atomic_read_u64(&pgr_restart->failed_ms);
 	bool good = failed == 0 && (ready != 0 || !crashed);
-	bool is_first_without_room = pg_atomic_read_u32(&restart->limit_reached_on) != 0 && !pgr_start_follows_limit;
+	bool is_first_without_room = pg_atomic_read_u32(&pgr_restart->limit_reached_on) != 0 && !pgr_start_follows_limit;
 
 	/* A process that crashed may have held it. */
-	SpinLockInit(&restart->mutex);
+	SpinLockInit(&pgr_restart->mutex);
 	pgr_failed_starts = pgr_restart_recent_failures();
 	if (!good && !is_first_without_room)
 		pgr_failed_starts++;
-	pgr_start_pauses = !good && pg_atomic_read_u32(&restart->waits_after) == PGR_FAILURE_NONE;
-	if (pg_atomic_read_u32(&restart->waits_after) == PGR_FAILURE_CORRECTED)
+	pgr_start_pauses = !good && pg_atomic_read_u32(&pgr_restart->waits_after) == PGR_FAILURE_NONE;
+	if (pg_atomic_read_u32(&pgr_restart->waits_after) == PGR_FAILURE_CORRECTED)
 		pgr_restart_failure_set(PGR_FAILURE_NONE, InvalidXLogRecPtr, "");
 }
 
@@ -72,14 +71,13 @@ pgr_restart_recent_failures(void)
 bool
 pgr_restart_note_recovery(void)
 {
-	PgrRestartShared *restart = pgr_restart;
-
-	if (pg_atomic_read_u32(&restart->mode) != PGR_RESTART_NONE || pg_atomic_read_u64(&restart->failed_ms) != 0 ||
-		(pg_atomic_read_u64(&restart->ready_ms) == 0 && pgr_failed_starts + 1 >= PGR_FAILED_STARTS_MAX))
+	if (pg_atomic_read_u32(&pgr_restart->mode) != PGR_RESTART_NONE ||
+		pg_atomic_read_u64(&pgr_restart->failed_ms) != 0 ||
+		(pg_atomic_read_u64(&pgr_restart->ready_ms) == 0 && pgr_failed_starts + 1 >= PGR_FAILED_STARTS_MAX))
 		return false;
 	pgr_restart_judge_start(true);
-	pg_atomic_write_u64(&restart->ready_ms, 0);
-	pg_atomic_write_u32(&restart->startup_pid, 0);
+	pg_atomic_write_u64(&pgr_restart->ready_ms, 0);
+	pg_atomic_write_u32(&pgr_restart->startup_pid, 0);
 	recovers_from_crash = true;
 	return true;
 }
@@ -140,25 +138,22 @@ pgr_restart_server_is_stopping(void)
 void
 pgr_restart_failure_set(PgrFailure kind, XLogRecPtr position, const char *text)
 {
-	PgrRestartShared *restart = pgr_restart;
-
-	SpinLockAcquire(&restart->mutex);
-	restart->failure_kind = kind;
-	restart->failure_position = position;
-	strlcpy(restart->failure, text, PGR_FAILURE_SIZE);
-	SpinLockRelease(&restart->mutex);
+	SpinLockAcquire(&pgr_restart->mutex);
+	pgr_restart->failure_kind = kind;
+	pgr_restart->failure_position = position;
+	strlcpy(pgr_restart->failure, text, PGR_FAILURE_SIZE);
+	SpinLockRelease(&pgr_restart->mutex);
 }
 
 XLogRecPtr
 pgr_restart_failure_get(char *text, size_t size)
 {
-	PgrRestartShared *restart = pgr_restart;
 	XLogRecPtr position;
 
-	SpinLockAcquire(&restart->mutex);
-	position = restart->failure_position;
-	strlcpy(text, restart->failure, size);
-	SpinLockRelease(&restart->mutex);
+	SpinLockAcquire(&pgr_restart->mutex);
+	position = pgr_restart->failure_position;
+	strlcpy(text, pgr_restart->failure, size);
+	SpinLockRelease(&pgr_restart->mutex);
 	return position;
 }
 

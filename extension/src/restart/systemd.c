@@ -18,7 +18,7 @@ pgr_systemd_extend_timeout(void)
 {
 	static int64 told_ms = 0;
 	const char *path = getenv("NOTIFY_SOCKET");
-	struct sockaddr_un address;
+	struct sockaddr_un address = {.sun_family = AF_UNIX};
 	static const char text[] =
 		"EXTEND_TIMEOUT_USEC=120000000\nSTATUS=pg_replica: not open yet, the server log says why";
 	int fd;
@@ -27,8 +27,6 @@ pgr_systemd_extend_timeout(void)
 		pgr_now_ms() - told_ms < EXTEND_MS)
 		return;
 	told_ms = pgr_now_ms();
-	memset(&address, 0, sizeof(address));
-	address.sun_family = AF_UNIX;
 	memcpy(address.sun_path, path, strlen(path));
 	if (address.sun_path[0] == '@')
 		address.sun_path[0] = '\0';
