@@ -14,7 +14,6 @@
 
 #include "assistant/assistant.h"
 #include "assistant/logical_slots.h"
-#include "assistant/login_trial.h"
 #include "assistant/wal_room.h"
 #include "base/command_line.h"
 #include "base/process.h"

@@ -222,6 +222,9 @@ extern bool pgr_slot_next(int *index, ReplicationSlot *copy);
 extern bool pgr_slot_is_ours(const ReplicationSlot *slot);
 extern bool pgr_slot_is_named_for_a_node(const char *name);
 
+/* assistant/idle_slots.c, at each turn of the assistant: tells PGR_FINDING_IDLE_SLOTS. */
+extern void pgr_idle_slots_tend(void);
+
 /* A delayed standby connects only when its delay is over.  Only the name of its slot tells it from a lost reader. */
 #define pgr_slot_is_of_delayed_standby(slot) (strncmp(NameStr((slot)->data.name), "delayed", strlen("delayed")) == 0)
 
@@ -313,7 +316,13 @@ extern void pgr_sessions_probe(void);					  /* assistant/session_probe.c: tells 
  */
 extern void pgr_role_tell_before_start(void);
 
-/* assistant/login_trial.c: whether the child has to be forked, and what it does. */
+/* assistant/login_trial.c, in _PG_init. */
+extern void pgr_login_trial_init(void);
+
+/* For the node worker: asks for the login after which the assistant tries the next start.  Does not wait. */
+extern void pgr_login_trial_before_start(const char *primary);
+
+/* For the assistant: whether the child has to be forked, and what it does. */
 struct PgrChild;
 extern bool pgr_login_trial_is_due(struct PgrChild *child);
 extern void pgr_login_trial_run(void) pg_attribute_noreturn();
@@ -323,6 +332,9 @@ extern bool pgr_role_lets_drain(void);
 
 /* In a transaction.  False: on this primary the role has not got the password that follows from the secret. */
 extern bool pgr_role_password_is_well(char *value, size_t value_size, char *why, size_t why_size);
+
+/* In a transaction.  Whether the role's present password will give way to one that is made from the secret. */
+extern bool pgr_role_password_will_be_reset(void);
 
 /* False when the last run of pg_replica.role_change_command failed. */
 extern bool pgr_role_command_is_well(char *value, size_t value_size, char *why, size_t why_size);

@@ -12,7 +12,6 @@
 #include "utils/memutils.h"
 
 #include "assistant/assistant.h"
-#include "assistant/idle_slots.h"
 #include "base/clock.h"
 #include "base/process.h"
 #include "state/findings.h"

@@ -14,7 +14,6 @@
 #include "utils/memutils.h"
 
 #include "assistant/assistant.h"
-#include "assistant/idle_slots.h"
 #include "base/clock.h"
 #include "remote/other_cluster.h"
 #include "state/findings.h"

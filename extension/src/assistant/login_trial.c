@@ -9,7 +9,6 @@
 #include "access/xlog.h"
 
 #include "assistant/assistant.h"
-#include "assistant/login_trial.h"
 #include "base/process.h"
 #include "base/text.h"
 #include "remote/conninfo.h"

@@ -18,7 +18,6 @@
 #include "utils/guc.h"
 
 #include "assistant/assistant.h"
-#include "assistant/role_password.h"
 #include "base/clock.h"
 #include "base/own_session.h"
 #include "base/process.h"

@@ -32,7 +32,6 @@
 #include "assistant/assistant.h"
 #include "base/files.h"
 #include "base/refuse.h"
-#include "check/logical_slots.h"
 #include "check/subjects.h"
 #include "fence/sync_readers.h"
 #include "settings/problems.h"

@@ -9,7 +9,7 @@
 #include "access/xlog.h"
 
 #include "assistant/logical_slots.h"
-#include "check/logical_slots.h"
+#include "check/subjects.h"
 #include "state/node_table.h"
 
 void

@@ -33,6 +33,15 @@ extern void pgr_report_checksums(PgrReport *to);
 /* check/held_rows.c: what VACUUM on this primary keeps for a standby. */
 extern void pgr_report_held_rows(PgrReport *to);
 
+/* check/logical_slots.c: on a primary, the logical slots that a change of the primary leaves behind. */
+extern void pgr_report_logical_slots(PgrReport *to);
+
+#if PG_VERSION_NUM >= 170000
+#define PGR_KEEP_LOGICAL_SLOTS "To keep them, use failover = true: see logical-replication.md."
+#else
+#define PGR_KEEP_LOGICAL_SLOTS "To keep them, use pg_failover_slots: see logical-replication.md."
+#endif
+
 /* Somebody is about to restart the server: what that costs, if there are such tables in any database. */
 extern void pgr_check_warn_of_unlogged_tables(void);
 

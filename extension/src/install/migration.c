@@ -13,7 +13,6 @@
 
 #include "base/own_session.h"
 #include "assistant/logical_slots.h"
-#include "check/logical_slots.h"
 #include "check/subjects.h"
 #include "http/http.h"
 #include "install/installation.h"

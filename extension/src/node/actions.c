@@ -8,7 +8,6 @@
 #include "postgres.h"
 
 #include "assistant/assistant.h"
-#include "assistant/login_trial.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "fence/confirmed.h"

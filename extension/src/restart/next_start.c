@@ -21,7 +21,6 @@
 #include "utils/memutils.h"
 
 #include "base/clock.h"
-#include "restart/next_start.h"
 #include "restart/restart.h"
 #include "restart/trial.h"
 #include "settings/auto_conf.h"

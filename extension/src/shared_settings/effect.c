@@ -10,7 +10,7 @@
 #include "miscadmin.h"
 
 #include "base/own_session.h"
-#include "restart/next_start.h"
+#include "restart/restart.h"
 #include "settings/auto_conf.h"
 #include "settings/hba_file.h"
 #include "shared_settings/effect.h"

@@ -15,7 +15,7 @@
 #include "miscadmin.h"
 #include "utils/formatting.h"
 
-#include "restart/next_start.h"
+#include "restart/restart.h"
 #include "settings/auto_conf.h"
 #include "settings/hba_file.h"
 #include "settings/settings.h"

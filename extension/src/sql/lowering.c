@@ -25,7 +25,7 @@
 #include "fence/fence.h"
 #include "install/installation.h"
 #include "remote/check_connections.h"
-#include "restart/next_start.h"
+#include "restart/restart.h"
 #include "settings/raised.h"
 #include "shared_settings/own_files.h"
 #include "sql/lowering.h"

@@ -13,7 +13,7 @@
 #include "utils/acl.h"
 #include "utils/lsyscache.h"
 
-#include "assistant/role_password.h"
+#include "assistant/assistant.h"
 #include "base/hot.h"
 #include "settings/settings.h"
 #include "sql/statement_hints.h"
