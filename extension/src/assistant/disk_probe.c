@@ -122,17 +122,14 @@ has_room(const char *directory)
 static int
 probe_in_place(const char *directory)
 {
-	int fd;
-	int result;
+	int fd PGR_CLOSES = -1;
 
 	if (!has_room(directory))
 		return ENOSPC;
 	fd = open(PROBE_PATH(directory), O_WRONLY | O_CLOEXEC);
 	if (fd < 0)
 		return errno == ENOENT ? probe_anew(directory) : errno;
-	result = write_block(fd);
-	close(fd);
-	return result;
+	return write_block(fd);
 }
 
 /*

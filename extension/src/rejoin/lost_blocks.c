@@ -38,16 +38,13 @@ static ssize_t
 read_block(const PgrBlockName *block, char *page)
 {
 	char path[MAXPGPATH];
-	int file;
-	ssize_t length;
+	int file PGR_CLOSES = -1;
 
 	path_of(block, path, sizeof(path));
 	file = open(path, O_RDONLY | O_CLOEXEC);
 	if (file < 0)
 		return errno == ENOENT ? 0 : -1;
-	length = pread(file, page, BLCKSZ, (off_t) (block->number % RELSEG_SIZE) * BLCKSZ);
-	close(file);
-	return length;
+	return pread(file, page, BLCKSZ, (off_t) (block->number % RELSEG_SIZE) * BLCKSZ);
 }
 
 static bool

@@ -130,12 +130,9 @@ digest_piece(const char *name, XLogRecPtr from, XLogRecPtr to, char *out)
 	static uint8 buffer[BUFFER_SIZE];
 	uint8 digest[PG_SHA256_DIGEST_LENGTH];
 	pg_cryptohash_ctx *context = new_digest();
-	bool good = context != NULL;
-	int fd;
+	int fd PGR_CLOSES = open(pgr_sprintf(XLOGDIR "/%s", name), O_RDONLY | O_CLOEXEC);
+	bool good = context != NULL && fd >= 0;
 
-	fd = open(pgr_sprintf(XLOGDIR "/%s", name), O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return false;
 	while (good && from < to)
 	{
 		size_t length = Min(to - from, BUFFER_SIZE);
@@ -144,7 +141,6 @@ digest_piece(const char *name, XLogRecPtr from, XLogRecPtr to, char *out)
 			   pg_cryptohash_update(context, buffer, length) == 0;
 		from += length;
 	}
-	close(fd);
 	if (!good || pg_cryptohash_final(context, digest, sizeof(digest)) != 0)
 		return false;
 	(void) pgr_text_to_hex(digest, DIGEST_BYTES, out);

@@ -12,20 +12,16 @@
 #include "access/xlog_internal.h"
 #include "access/xlogrecord.h"
 
+#include "base/files.h"
 #include "wal/wal_position.h"
 
 /* Reads from the WAL of one timeline; false if the file is not there. */
 static bool
 read_wal(TimeLineID timeline, XLogRecPtr at, void *out, size_t length)
 {
-	int fd = pgr_wal_open(timeline, at, O_RDONLY);
-	bool done;
+	int fd PGR_CLOSES = pgr_wal_open(timeline, at, O_RDONLY);
 
-	if (fd < 0)
-		return false;
-	done = pread(fd, out, length, XLogSegmentOffset(at, wal_segment_size)) == (ssize_t) length;
-	close(fd);
-	return done;
+	return fd >= 0 && pread(fd, out, length, XLogSegmentOffset(at, wal_segment_size)) == (ssize_t) length;
 }
 
 XLogRecPtr
