@@ -7,7 +7,6 @@
 
 #include "base/compat.h"
 
-#include "access/xlog.h"
 #include "fmgr.h"
 #include "miscadmin.h"
 #include "storage/ipc.h"

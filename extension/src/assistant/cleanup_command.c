@@ -18,7 +18,6 @@
 
 #include "assistant/assistant.h"
 #include "base/clock.h"
-#include "base/guard.h"
 #include "base/program.h"
 #include "fence/fence.h"
 #include "fence/sync_readers.h"

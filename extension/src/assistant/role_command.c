@@ -16,7 +16,6 @@
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
 #include "catalog/pg_control.h"
-#include "miscadmin.h"
 #include "storage/ipc.h"
 
 #include "assistant/assistant.h"

@@ -14,7 +14,6 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
-#include "miscadmin.h"
 #include "postmaster/bgwriter.h"
 #include "replication/slot.h"
 

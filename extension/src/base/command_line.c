@@ -5,7 +5,6 @@
 #include "postgres.h"
 
 #include <fcntl.h>
-#include <unistd.h>
 
 #include "base/command_line.h"
 #include "base/files.h"

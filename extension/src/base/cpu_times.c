@@ -4,9 +4,6 @@
  */
 #include "postgres.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include "base/cpu_times.h"
 #include "base/files.h"
 #include "base/text.h"

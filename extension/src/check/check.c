@@ -13,7 +13,6 @@
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
 #include "fmgr.h"
-#include "funcapi.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "utils/guc.h"

@@ -21,8 +21,6 @@
 #include "pgstat.h"
 #include "replication/slot.h"
 #include "replication/walsender_private.h"
-#include "storage/fd.h"
-#include "storage/lwlock.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"
 #include "utils/builtins.h"

@@ -13,9 +13,6 @@
 
 #include "base/compat.h"
 
-#include "access/xlog.h"
-#include "access/xlog_internal.h"
-#include "catalog/pg_control.h"
 #include "miscadmin.h"
 #include "utils/memutils.h"
 

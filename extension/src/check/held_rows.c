@@ -12,7 +12,6 @@
 
 #include "access/transam.h"
 #include "access/xlog.h"
-#include "miscadmin.h"
 #include "replication/slot.h"
 
 #include "assistant/assistant.h"

@@ -20,8 +20,8 @@
 #include "postmaster/postmaster.h"
 
 #include "base/text.h"
-#include "check/configuration.h"
 #include "install/installation.h"
+#include "settings/problems.h"
 
 #define POSTGRES_PORT 5432
 #define RAFT_PORT_DISTANCE 2000

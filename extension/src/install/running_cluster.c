@@ -12,7 +12,6 @@
 
 #include "fmgr.h"
 #include "miscadmin.h"
-#include "replication/walreceiver.h"
 
 #include "install/installation.h"
 #include "peers/addresses.h"

@@ -12,7 +12,6 @@
 
 #include "base/compat.h"
 
-#include "miscadmin.h"
 #include "postmaster/postmaster.h"
 
 #include "base/clock.h"

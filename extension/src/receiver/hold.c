@@ -12,7 +12,6 @@
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
 #include "miscadmin.h"
-#include "port/pg_bswap.h"
 #include "postmaster/startup.h"
 #include "replication/walreceiver.h"
 #include "storage/latch.h"

@@ -6,7 +6,6 @@
 #include "postgres.h"
 #include "base/compat.h"
 
-#include "access/xlog.h"
 #include "access/xlogrecovery.h"
 #include "miscadmin.h"
 #include "storage/ipc.h"

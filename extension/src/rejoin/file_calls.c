@@ -13,7 +13,6 @@
 #include "base/compat.h"
 
 #include "common/file_perm.h"
-#include "storage/fd.h"
 
 #include "base/disk_space.h"
 #include "base/files.h"

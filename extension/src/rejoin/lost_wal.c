@@ -6,8 +6,6 @@
 #include "base/compat.h"
 
 #include "access/xact.h"
-#include "access/xlog.h"
-#include "access/xlog_internal.h"
 #include "access/xlogreader.h"
 #include "replication/origin.h"
 

@@ -6,7 +6,6 @@
 #include "base/compat.h"
 
 #include <fcntl.h>
-#include <unistd.h>
 
 #include "access/xlog_internal.h"
 #include "common/controldata_utils.h"

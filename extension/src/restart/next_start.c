@@ -18,7 +18,6 @@
 #include "replication/slot.h"
 #include "storage/lwlock.h"
 #include "utils/guc.h"
-#include "utils/memutils.h"
 
 #include "base/clock.h"
 #include "restart/restart.h"

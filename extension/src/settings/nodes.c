@@ -9,7 +9,6 @@
 
 #include "base/compat.h"
 
-#include "miscadmin.h"
 #include "postmaster/postmaster.h"
 
 #include "settings/problems.h"

@@ -12,7 +12,6 @@
 
 #include "base/compat.h"
 
-#include "miscadmin.h"
 #include "utils/formatting.h"
 
 #include "restart/restart.h"

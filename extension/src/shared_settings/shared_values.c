@@ -15,7 +15,6 @@
 #include "http/http.h"
 #include "settings/auto_conf.h"
 #include "settings/raised.h"
-#include "settings/settings.h"
 #include "shared_settings/shared_values.h"
 
 /* They identify one server, or cannot be tested before a start. */

@@ -22,8 +22,8 @@
 
 #include "base/clock.h"
 #include "base/own_session.h"
+#include "base/refuse.h"
 #include "fence/fence.h"
-#include "install/installation.h"
 #include "remote/check_connections.h"
 #include "restart/restart.h"
 #include "settings/raised.h"

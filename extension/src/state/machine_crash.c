@@ -7,9 +7,6 @@
  */
 #include "postgres.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include "base/files.h"
 #include "state/machine_crash.h"
 
