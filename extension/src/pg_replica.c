@@ -63,10 +63,9 @@ extern PGDLLEXPORT void _PG_init(void);
 static shmem_startup_hook_type previous_shmem_startup = NULL;
 
 /*
- * only_prints_a_setting
- *		"postgres -C name" takes the lock on the data directory and runs
- *		_PG_init like a real start, but only prints a setting: one that follows
- *		from the others, such as shared_memory_size_in_huge_pages.
+ * "postgres -C name" takes the lock on the data directory and runs
+ * _PG_init like a real start, but only prints a setting: one that follows
+ * from the others, such as shared_memory_size_in_huge_pages.
  */
 static bool
 only_prints_a_setting(void)
@@ -87,9 +86,8 @@ only_prints_a_setting(void)
 }
 
 /*
- * shmem_startup
- *		Runs at a start and after each crash, while the postmaster has no child.
- *		A promotion that was asked for before a crash must not happen after it.
+ * Runs at a start and after each crash, while the postmaster has no child.
+ * A promotion that was asked for before a crash must not happen after it.
  */
 static void
 shmem_startup(void)
@@ -129,8 +127,7 @@ refuse_beside_clear_nodes(void)
 }
 
 /*
- * _PG_init
- *		In the postmaster, before shared memory and any other process exist.
+ * In the postmaster, before shared memory and any other process exist.
  *
  * pg_upgrade and single-user mode (which pg_rewind runs) find the settings
  * defined and can be no standby, "postgres -C" finds what a start makes of them.

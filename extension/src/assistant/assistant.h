@@ -1,12 +1,9 @@
-/*-------------------------------------------------------------------------
- *
+/*
  * assistant/assistant.h
  *		A second background worker for what may take long: forced checkpoints,
  *		flushing WAL, slots, the settings file, archiving.  Children of it look
  *		up names and try the disks.  The node worker leaves requests in shared
  *		memory and looks for the results; it never waits.
- *
- *-------------------------------------------------------------------------
  */
 #ifndef PGR_ASSISTANT_H
 #define PGR_ASSISTANT_H

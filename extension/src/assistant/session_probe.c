@@ -156,10 +156,9 @@ term_served(void)
 }
 
 /*
- * what_refuses
- *		Why nobody gets in here; NULL: that cannot be said.  Primaries that let nobody
- *		in would replace each other for ever.  So only one that did so in its term
- *		gives its place to another, or one that was promoted for want of a better node.
+ * Why nobody gets in here; NULL: that cannot be said.  Primaries that let nobody
+ * in would replace each other for ever.  So only one that did so in its term
+ * gives its place to another, or one that was promoted for want of a better node.
  */
 static const char *
 what_refuses(const char *verdict)

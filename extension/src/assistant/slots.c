@@ -326,9 +326,8 @@ pgr_slot_keep_own(XLogSegNo first)
 }
 
 /*
- * pgr_slots_arrange
- *		In the assistant: the wished ones exist and are where they should be,
- *		and others of ours do not.  False: "detail" says what went wrong last.
+ * In the assistant: the wished ones exist and are where they should be,
+ * and others of ours do not.  False: "detail" says what went wrong last.
  */
 bool
 pgr_slots_arrange(PgrSlotWish *wishes, int n, char *detail, size_t size)

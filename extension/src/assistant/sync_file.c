@@ -43,9 +43,8 @@ warn_of_replacing(const char *former)
 }
 
 /*
- * write_settings
- *		The text comes before its generation, so that a process has read the
- *		text when it publishes the number, which nobody has seen before.
+ * The text comes before its generation, so that a process has read the
+ * text when it publishes the number, which nobody has seen before.
  */
 static void
 write_settings(void *argument)

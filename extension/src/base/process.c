@@ -17,10 +17,9 @@ bool pgr_is_before_start = false;
 bool pgr_process_wants_no_workers = false;
 
 /*
- * pgr_process_describe_worker
- *		The library is named by the path it was loaded from: a plain name is
- *		looked up anew at each start of the worker, and with a library that was
- *		preloaded by its path it would not be found, again and again.
+ * The library is named by the path it was loaded from: a plain name is
+ * looked up anew at each start of the worker, and with a library that was
+ * preloaded by its path it would not be found, again and again.
  */
 void
 pgr_process_describe_worker(BackgroundWorker *worker, const char *name, const char *function)

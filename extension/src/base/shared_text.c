@@ -42,10 +42,9 @@ pgr_shared_text_is_whole(pg_atomic_uint32 *version, uint32 before)
 }
 
 /*
- * pgr_shared_text_copy
- *		Copy what the version protects.  False if a writer is, or died, in the
- *		middle of a change: readers do not wait for a process that may never
- *		go on.
+ * Copy what the version protects.  False if a writer is, or died, in the
+ * middle of a change: readers do not wait for a process that may never
+ * go on.
  */
 bool
 pgr_shared_text_copy(pg_atomic_uint32 *version, void *to, const void *from, size_t size)

@@ -354,10 +354,7 @@ may_hold_secret(const char *setting)
 	return strstr(setting, "command") != NULL || strstr(setting, "conninfo") != NULL;
 }
 
-/*
- * pgr_configuration_load
- *		Read the settings into pgr_config and log what is wrong with them.
- */
+/* Read the settings into pgr_config and log what is wrong with them. */
 void
 pgr_configuration_load(void)
 {

@@ -101,9 +101,8 @@ typedef struct Entry
 } Entry;
 
 /*
- * read_entry
- *		[name=]host[:port[/raftport]].  The parser of pg_replica.nodes finds mistakes in host and ports
- *		later.
+ * [name=]host[:port[/raftport]].  The parser of pg_replica.nodes finds mistakes in host and ports
+ * later.
  */
 static Entry
 read_entry(char *entry)

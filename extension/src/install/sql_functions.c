@@ -328,10 +328,9 @@ permit(bool keeps_data)
 }
 
 /*
- * answer_of_node
- *		One that no cluster has taken in yet may have been in use for too long
- *		after join() permitted to replace its data.  Only where join() was called
- *		is there such a permission: the founder has none.
+ * One that no cluster has taken in yet may have been in use for too long
+ * after join() permitted to replace its data.  Only where join() was called
+ * is there such a permission: the founder has none.
  */
 static char *
 answer_of_node(const PgrInstallation *it, bool discard, bool write)

@@ -457,10 +457,9 @@ turn(PgrLoop *loop)
 static PgrLoop loop;
 
 /*
- * pgr_loop_say_crashed
- *		To the others a primary's silence looks like its loss, and it may be
- *		away for longer than an election takes: its children must end, and its
- *		shared memory be given back, before it starts anew.
+ * To the others a primary's silence looks like its loss, and it may be
+ * away for longer than an election takes: its children must end, and its
+ * shared memory be given back, before it starts anew.
  */
 void
 pgr_loop_say_crashed(void)

@@ -1,10 +1,7 @@
-/*-------------------------------------------------------------------------
- *
+/*
  * node/observe.h
  *		The state and the WAL of this node's Postgres, read from shared memory.  The fields
  *		mirror the observation of docs/internals/border.md.
- *
- *-------------------------------------------------------------------------
  */
 #ifndef PGR_OBSERVE_H
 #define PGR_OBSERVE_H

@@ -196,14 +196,13 @@ advance(void)
 }
 
 /*
- * hold_slot
- *		On standbys as well, where it keeps no WAL: Postgres up to 17.6 and 18.0
- *		lets no process read synchronized_standby_slots that names a slot which
- *		is not there, and each parallel worker reads it.
+ * On standbys as well, where it keeps no WAL: Postgres up to 17.6 and 18.0
+ * lets no process read synchronized_standby_slots that names a slot which
+ * is not there, and each parallel worker reads it.
  *
- *		Temporary: it is of no use to another start, and held, or Postgres
- *		complains that nobody serves it.  False before replay has begun: until
- *		then the startup process removes what it finds of former slots.
+ * Temporary: it is of no use to another start, and held, or Postgres
+ * complains that nobody serves it.  False before replay has begun: until
+ * then the startup process removes what it finds of former slots.
  */
 static bool
 hold_slot(void)
@@ -379,10 +378,9 @@ exec_with_own_positions(WalReceiverConn *conn, const char *query, const int n_ty
 }
 
 /*
- * pgr_slotsync_connected
- *		A former primary has slots of its own under the names of those that are copied, and Postgres refuses
- *		to copy over them.  They become the copies: a new copy would not last before its reader has moved on.
- *		Their positions are part of the cluster's history, since a rewind or a cut of WAL removes all slots.
+ * A former primary has slots of its own under the names of those that are copied, and Postgres refuses
+ * to copy over them.  They become the copies: a new copy would not last before its reader has moved on.
+ * Their positions are part of the cluster's history, since a rewind or a cut of WAL removes all slots.
  */
 void
 pgr_slotsync_connected(void)

@@ -1,9 +1,6 @@
-/*-------------------------------------------------------------------------
- *
+/*
  * receiver/failover_slots.h
  *		Logical slots that survive a failover, as PostgreSQL has them since 17.
- *
- *-------------------------------------------------------------------------
  */
 #ifndef PGR_FAILOVER_SLOTS_H
 #define PGR_FAILOVER_SLOTS_H

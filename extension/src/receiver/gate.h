@@ -1,13 +1,10 @@
-/*-------------------------------------------------------------------------
- *
+/*
  * receiver/gate.h
  *		The gate in the WAL receiver: nothing is received from, or
  *		acknowledged to, an upstream that no leader has confirmed (promise P6).
  *
  * The gate is closed at every start of the server.  Only the node worker (or
  * its replacement) opens and closes it, so its writers never compete.
- *
- *-------------------------------------------------------------------------
  */
 #ifndef PGR_GATE_H
 #define PGR_GATE_H

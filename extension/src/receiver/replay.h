@@ -1,9 +1,6 @@
-/*-------------------------------------------------------------------------
- *
+/*
  * receiver/replay.h
  *		Replay that waits for queries, while the cluster waits for replay.
- *
- *-------------------------------------------------------------------------
  */
 #ifndef PGR_REPLAY_H
 #define PGR_REPLAY_H

@@ -1,13 +1,10 @@
-/*-------------------------------------------------------------------------
- *
+/*
  * runtime/core.c
  *		The functions of the Java core, with the rules of their use enforced.
  *
  * The generated code gives the pgr_java_* functions.  It cannot defend itself:
  * called before its start, started twice, or called again after a failure it
  * reads freed or foreign memory.  So each entrance is guarded here.
- *
- *-------------------------------------------------------------------------
  */
 #include "runtime/core.h"
 
@@ -89,8 +86,7 @@ pgr_core_init(void)
 }
 
 /*
- * pgr_core_step
- *		One event in, the actions out: their length, or a negative code.
+ * One event in, the actions out: their length, or a negative code.
  *
  * Nothing may be collected inside a step.  The collector has moved objects
  * wrongly before, and only between two steps can the state be compared.
@@ -154,8 +150,7 @@ pgr_core_state(uint8_t *out, int32_t capacity)
 }
 
 /*
- * pgr_core_failure
- *		The text of the failure, not terminated: its length.
+ * The text of the failure, not terminated: its length.
  *
  * The one function that may be called after a failure: for one that Java
  * reported it reads a finished array and allocates nothing.

@@ -1,12 +1,9 @@
-/*-------------------------------------------------------------------------
- *
+/*
  * runtime/core.h
  *		The Java core as C sees it.
  *
  * This header and runtime/core.c know nothing of Postgres, so that the twin test
  * can link them into a plain program.  docs/internals/border.md describes the bytes.
- *
- *-------------------------------------------------------------------------
  */
 #ifndef PGR_CORE_H
 #define PGR_CORE_H

@@ -38,9 +38,8 @@ version_of(char provider, const char *locale, char *out, size_t size)
 }
 
 /*
- * pgr_collation_look
- *		In the postmaster, so that all processes know it: what they run with was
- *		loaded then, whatever was installed since.
+ * In the postmaster, so that all processes know it: what they run with was
+ * loaded then, whatever was installed since.
  */
 void
 pgr_collation_look(void)

@@ -48,9 +48,8 @@ port_at(const char **text)
 }
 
 /*
- * host_at
- *		Copies the host at *text, without brackets, and moves *text to the
- *		colon behind it.  False if it is not one.
+ * Copies the host at *text, without brackets, and moves *text to the
+ * colon behind it.  False if it is not one.
  */
 static bool
 host_at(const char **text, char *host, size_t size)

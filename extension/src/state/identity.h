@@ -1,11 +1,8 @@
-/*-------------------------------------------------------------------------
- *
+/*
  * state/identity.h
  *		The data directory's identity file: bytes of the core, bound to this
  *		node's name and to this very directory, so that a copy of the
  *		directory (pg_basebackup, a restored backup) has no identity.
- *
- *-------------------------------------------------------------------------
  */
 #ifndef PGR_IDENTITY_H
 #define PGR_IDENTITY_H
