@@ -328,10 +328,10 @@ deb_here() {
     fi
 }
 
-# A hash of all that decides the packages: the source archive without the manual and deployments, and the servers.
+# A hash of all that decides the packages: the source archive without the deployments, and the servers.
 debs_key() {
     {
-        tar -xzOf "$BUILD/pg_replica-$VERSION.tar.gz" --exclude={docs,ansible,docker,helm,kubernetes,containers}
+        tar -xzOf "$BUILD/pg_replica-$VERSION.tar.gz" --exclude={ansible,docker,helm,kubernetes,containers}
         cat "$BUILD/SERVER" "$BUILD/extension/generated.o" /usr/include/postgresql/*/server/pg_config.h
     } | sha256sum
 }
