@@ -21,6 +21,7 @@ import pgreplica.clustertests.support.Quorums;
 import pgreplica.clustertests.support.SharedCluster;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
+import pgreplica.harness.Layout;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Exec;
 
@@ -52,6 +53,32 @@ class MistakenFilesTest {
             for (var other : cluster.others(next)) {
                 assertThat(other.files().config()).as("needs no reload").hasContent(accepted.get(other) + SYNTAX_ERROR);
             }
+        }
+    }
+
+    /** Nobody has reloaded the edit, which renames an included file and misspells a setting there. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void aPrimaryGoesOnAloneWithTheSettingsThatItHad() throws IOException {
+        try (var cluster = Cluster.of(3).layout(Layout.WITNESS).create()) {
+            var primary = cluster.nodes().getFirst();
+            var included = Files.createDirectory(primary.files().home().resolve("conf.d"));
+            var before = Files.writeString(included.resolve("before.conf"), "work_mem = 77MB\n");
+            for (var path : List.of(included, before)) Files.setOwner(path, Files.getOwner(primary.files().config()));
+            Files.writeString(primary.files().config(), "include_dir '" + included + "'\n", StandardOpenOption.APPEND);
+            cluster.startAll();
+            assertThat(cluster.awaitWhole().awaitPrimary()).isEqualTo(primary);
+            var standby = cluster.others(primary).getFirst();
+            primary.sql("create extension if not exists pg_replica");
+            Quorums.awaitOneMind(cluster, 1, List.of(standby));
+            var after = Files.writeString(Files.move(before, included.resolve("after.conf")), "wrok_mem = 88MB\n");
+
+            standby.kill();
+            primary.sql("postgres", "create table written ()", Cluster.PRIMARY_LIMIT);
+            assertThat(primary.sql("show work_mem").single()).isEqualTo("77MB");
+            assertThat(refused(after)).hasContent("wrok_mem = 88MB");
+            assertThat(refused(primary.files().config())).doesNotExist();
         }
     }
 
