@@ -17,7 +17,8 @@ DATA = $(patsubst $(HERE)%,%,$(wildcard $(HERE)sql/pg_replica--*.sql))
 PG_CPPFLAGS = -I$(HERE)src -I$(libpq_srcdir) -MMD -MP
 # No tables of jumps: each lies in one more page that a statement would have to reach (src/base/hot.h).
 # Nothing replaces a function of this library, so the compiler may inline it.
-PG_CFLAGS = -Wall $(WERROR) -fno-plt -fno-jump-tables -fno-semantic-interposition
+# Frame pointers, which Debian asks for, would add to each of the many small calls in a short read.
+PG_CFLAGS = -Wall $(WERROR) -fno-plt -fno-jump-tables -fno-semantic-interposition -fomit-frame-pointer
 # The library's calls of its own functions need no detour, which a process that has slept pays for in memory it must reach.
 SHLIB_LINK = -lm -Wl,-Bsymbolic
 # The postmaster loads libpq anyway, for libpqwalreceiver, so a backend has no more to inherit.

@@ -163,13 +163,12 @@ static PGR_HOT void
 analyze(ParseState *state, Query *query, PgrJumbleState *jumble)
 {
 	const char *text = state->p_sourcetext;
-	LeftOut left_out = {0};
 
 	if (former_analyze != NULL)
 		former_analyze(state, query, jumble);
 	if (all_queries ||
 		(text != NULL && text[0] == 'W' && strncmp(text, LIST_OF_PG_REWIND, strlen(LIST_OF_PG_REWIND)) == 0))
-		(void) leave_out((Node *) query, &left_out);
+		(void) leave_out((Node *) query, &(LeftOut){0});
 }
 
 void

@@ -20,7 +20,8 @@ import pgreplica.harness.wire.SqlFailure;
 /** Counts the instructions that a backend needs for a statement, which the machine's noise does not change. */
 final class Instructions implements AutoCloseable {
     private static final int WARM_UP = 20;
-    private static final int SESSIONS = 3;
+    /** PostgreSQL's own count differs between sessions by a tenth of a percent. */
+    private static final int SESSIONS = 15;
 
     private final Path directory;
 
