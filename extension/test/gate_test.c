@@ -60,6 +60,11 @@ void
 pgr_hold_stream_begins(void)
 {
 }
+XLogRecPtr
+pgr_first_segment_make(TimeLineID timeline, XLogRecPtr asked)
+{
+	return asked;
+}
 void
 pgr_addresses_resolve_soon(void)
 {
