@@ -14,9 +14,6 @@
 
 #define PGR_SYNC_TEXT_SIZE 1536
 
-/* More rounds than these are told as these. */
-#define PGR_SYNC_ROUNDS 2
-
 /* The setting that a process has read last.  Written by that process only. */
 typedef struct PgrSyncReader
 {

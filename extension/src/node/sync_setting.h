@@ -9,6 +9,9 @@
 
 #define PGR_SYNC_SENDERS 32
 
+/* More rounds than these are told as these. */
+#define PGR_SYNC_ROUNDS 2
+
 /* The fields mirror docs/internals/border.md. */
 typedef struct PgrSyncSender
 {
