@@ -58,7 +58,8 @@ class WorstSiteTest {
             Map.entry("full_page_writes", "off"), Map.entry("wal_init_zero", "off"), Map.entry("wal_compression", "on"),
             Map.entry("datestyle", "german"), Map.entry("timezone", "Asia/Kolkata"), Map.entry("row_security", "off"),
             Map.entry("quote_all_identifiers", "on"), Map.entry("transform_null_equals", "on"),
-            Map.entry("array_nulls", "off"), Map.entry("default_transaction_deferrable", "on"));
+            Map.entry("array_nulls", "off"), Map.entry("default_transaction_deferrable", "on"),
+            Map.entry("pg_replica.allow_unlogged", "on"));
 
     /** The settings in which the servers differ, because somebody tried something on one of them. */
     private static final List<Map<String, String>> EACH = List.of(
