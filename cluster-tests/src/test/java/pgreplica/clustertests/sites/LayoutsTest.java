@@ -18,6 +18,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -263,8 +264,9 @@ class LayoutsTest {
         try (var cluster = Cluster.of(1).create()) {
             var node = cluster.node("n1").start();
             cluster.awaitPrimary();
-            assertThat(chores(node)).as("processes that a postmaster does not wait for").isNotEmpty()
-                    .noneMatch(pid -> hasOpen(pid, node.files().data()));
+            assertThat(chores(node).stream().flatMap(pid -> openFiles(pid).stream()).flatMap(String::lines))
+                    .as("files of the processes that a postmaster does not wait for").isNotEmpty()
+                    .doesNotContain(node.files().data().toString());
             var lock = List.of("flock", node.files().data().toString(), "sh", "-c", "echo locked; exec cat");
             for (var inTime : List.of(true, false)) {
                 node.stop();
@@ -293,8 +295,10 @@ class LayoutsTest {
                 .map(ProcessTable.Entry::pid).toList();
     }
 
-    private static boolean hasOpen(long pid, Path file) {
-        return Exec.run(List.of("find", "/proc/" + pid + "/fd", "-lname", file.toString())).contains("/fd/");
+    /** Empty if the process has ended: some chores are short. */
+    private static Optional<String> openFiles(long pid) {
+        var listing = Exec.attempt(List.of("find", "/proc/" + pid + "/fd", "-type", "l", "-printf", "%l\\n"));
+        return Optional.of(listing).filter(Exec.Result::ok).map(Exec.Result::output);
     }
 
     /** A server with data becomes a cluster's first node, and an ordinary server again. */
