@@ -244,6 +244,7 @@ pgr_sync_reset(void)
 	sync->wanted[0] = '\0';
 	pg_atomic_write_u64(&sync->decided, 0);
 	pg_atomic_write_u32(&sync->overwritten, 0);
+	pg_atomic_write_u32(&sync->unread, 0);
 	pg_atomic_write_u32(&sync->lets_pass, pgr_sync_names()[0] == '\0');
 	sync->asked = 0;
 	sync->written = 0;

@@ -38,6 +38,7 @@ typedef struct PgrSyncShared
 	/* not under the mutex */
 	pg_atomic_uint64 decided;	  /* a stamp of "wanted"; 0: commits wait for nobody */
 	pg_atomic_uint32 overwritten; /* another hand changed the file */
+	pg_atomic_uint32 unread;	  /* the primary has waited long for a reading */
 	PgrSyncReader postmaster;
 	PgrSyncReader checkpointer;
 	pg_atomic_uint32 lets_pass; /* the checkpointer has read that commits wait for nobody */

@@ -14,6 +14,7 @@
 #include "fence/drain.h"
 #include "fence/fence.h"
 #include "fence/opening.h"
+#include "fence/sync_readers.h"
 #include "node/border.h"
 #include "node/loop.h"
 #include "node/observe.h"
@@ -363,6 +364,10 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 			break;
 		case PGR_ACTION_ReadFiles:
 			pgr_sync_read_again();
+			break;
+		case PGR_ACTION_UndoMistakenEdits:
+			pg_atomic_write_u32(&pgr_sync->unread, 1);
+			pgr_assistant_wake();
 			break;
 		case PGR_ACTION_WarnOfSync:
 			pgr_sync_warn(action->WarnOfSync.laggard);

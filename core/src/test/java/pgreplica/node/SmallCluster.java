@@ -426,7 +426,8 @@ final class SmallCluster {
                     Action.EnsureSlots _, Action.Reply _, Action.AllowReplication _,
                     Action.StartAfter _, Action.TryAgain _,
                     Action.ListNodes _, Action.ReadFiles _, Action.LookOften _, Action.HoldWrites _,
-                    Action.GoOnStopping _, Action.ForgetFailure _, Action.HurryReplay _, Action.ForUsers _ ->
+                    Action.GoOnStopping _, Action.ForgetFailure _, Action.HurryReplay _,
+                    Action.UndoMistakenEdits _, Action.ForUsers _ ->
                 {}
         }
     }

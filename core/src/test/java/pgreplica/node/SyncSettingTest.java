@@ -110,6 +110,24 @@ class SyncSettingTest {
         assertThat(asked()).isEqualTo(1);
     }
 
+    @Test
+    void onlyThePrimaryUndoesMistakenEdits() {
+        seeNoReading("n1", "n2");
+        assertThat(cluster.last("n1", Action.UndoMistakenEdits.class)).as("before the reading is late").isEmpty();
+        cluster.now += 500;
+        seeNoReading("n1", "n2");
+        assertThat(cluster.last("n1", Action.UndoMistakenEdits.class)).isPresent();
+        assertThat(cluster.last("n2", Action.ReadFiles.class)).isPresent();
+        assertThat(cluster.last("n2", Action.UndoMistakenEdits.class)).isEmpty();
+    }
+
+    private void seeNoReading(String... names) {
+        for (var name : names) {
+            cluster.give(name,
+                    new Event.Observed(cluster.member(name).observation(), Optional.of(reading("", 9, 0, 0))));
+        }
+    }
+
     /** Each attempt adds lines to the log of a server that cannot read its files (P10). */
     @Test
     void aServerThatReadsNothingIsAskedLessOftenAndTheOperatorIsTold() {

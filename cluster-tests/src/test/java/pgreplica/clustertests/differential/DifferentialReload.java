@@ -2,17 +2,21 @@ package pgreplica.clustertests.differential;
 
 import static pgreplica.harness.Await.LIMIT;
 
+import java.io.IOException;
+import java.nio.file.Files;
+
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 import pgreplica.clustertests.support.Quorums;
 
-/** The part "reload" of ./dev differential: an edit that nobody has reloaded, while all standbys are locked out. */
+/** The part "reload" of ./dev differential: edits that nobody has reloaded. */
 @Tag("cluster")
 class DifferentialReload {
     @Test
     void thePrimaryReloadsAsThePageSays() throws Exception {
         Comparison.of("reload", _ -> {}, side -> {
+            noteMistakenEdit(side);
             side.makeSynchronous();
             var primary = side.primary();
             var standbys = side.cluster().others(primary);
@@ -26,5 +30,14 @@ class DifferentialReload {
             side.awaitOfNodes("a reload", () -> primary.logSince(mark).contains("\"work_mem\" changed"));
             side.note("work_mem while standbys are locked out", primary.sql("show work_mem").single());
         }).isAsThePageSays();
+    }
+
+    private static void noteMistakenEdit(Side side) throws IOException {
+        var file = side.cluster().others(side.primary()).getFirst().files().config();
+        var accepted = Files.readString(file);
+        Files.writeString(file, accepted + "work_mem = 4MB'\n");
+        side.switchOver();
+        side.note("a mistaken edit on a new primary", Files.readString(file).equals(accepted) ? "is undone" : "stays");
+        Files.writeString(file, accepted);
     }
 }

@@ -11,6 +11,7 @@ import static pgreplica.harness.Await.LIMIT;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.Map;
 
@@ -88,8 +89,8 @@ class UnhealthyPrimaryTest {
 
     /**
      * synchronous_standby_names has the primary's timeline in it, so it is written anew for each primary. A mistake
-     * anywhere in its files keeps a server from reading them. Such a primary would never accept writes, and nobody else
-     * would be asked.
+     * anywhere in its files keeps a server from reading them. If it may not undo the edit, such a primary would never
+     * accept writes, and nobody else would be asked.
      */
     @Test
     @Guards({P10, P11})
@@ -99,6 +100,7 @@ class UnhealthyPrimaryTest {
             var former = cluster.awaitWhole().awaitPrimary();
             var mistaken = cluster.others(former).getFirst();
             Files.writeString(mistaken.files().config(), "work_mem = 4MB'\n", StandardOpenOption.APPEND);
+            Files.setPosixFilePermissions(mistaken.files().config(), PosixFilePermissions.fromString("r--------"));
             long mark = mistaken.logMark();
             Checks.switchOver(former, mistaken);
             mistaken.awaitLog(mistaken + " is elected primary", mark, Cluster.PRIMARY_LIMIT);

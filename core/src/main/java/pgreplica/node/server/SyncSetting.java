@@ -51,6 +51,8 @@ public final class SyncSetting {
     /** Has the server read its files until every process uses the written setting, and warns if that takes long. */
     public static void moveOn(Turn turn) {
         if (turn.sync.isKnown() || !turn.sync.reading().written()) return;
+        // Only the primary's setting holds up commits, so the other nodes leave an operator's files alone.
+        if (turn.sync.isOverdue(turn.now) && Primary.servesHere(turn)) turn.act(new Action.UndoMistakenEdits());
         if (turn.sync.needsSecondReading() || turn.sync.isOverdue(turn.now)) {
             turn.act(new Action.ReadFiles());
             turn.sync = turn.sync.asked(turn.now);
