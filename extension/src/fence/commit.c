@@ -272,5 +272,11 @@ bool
 pgr_commit_reached_standbys(XLogRecPtr end)
 {
 	pg_memory_barrier();
-	return !quorum_decides() || (is_weaker() && pgr_allow_weaker_commit) || end <= confirmed_by_standbys(false);
+	return !quorum_decides() || end <= *(volatile XLogRecPtr *) &WalSndCtl->lsn[SYNC_REP_WAIT_FLUSH];
+}
+
+bool
+pgr_commit_may_be_weaker(void)
+{
+	return is_weaker() && pgr_allow_weaker_commit;
 }

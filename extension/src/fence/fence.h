@@ -141,6 +141,7 @@ extern void pgr_commit_forget(void);
 /* The same for a subscription's worker, which commits and answers in its own way. */
 extern void pgr_commit_worker_begins(const char *own_setting);
 extern bool pgr_commit_reached_standbys(XLogRecPtr end);
+extern bool pgr_commit_may_be_weaker(void);
 
 /* fence/subscription.c */
 extern void pgr_fence_subscription_init(void);

@@ -22,6 +22,7 @@
 #include "replication/walreceiver.h"
 #include "replication/worker_internal.h"
 
+#include "base/bytes.h"
 #include "base/hot.h"
 #include "fence/fence.h"
 
@@ -29,6 +30,10 @@
 
 /* Between two attempts at what fails. */
 #define ATTEMPT_MS 5000
+
+/* A standby status update of the replication protocol. */
+#define REPORT_SIZE 34
+#define REPORT_FLUSHED_AT 9
 
 static WalReceiverFunctionsType original;
 
@@ -103,16 +108,47 @@ watched_receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 	return receive(conn, buffer, wait_fd);
 }
 
+/*
+ * flushed_on_standbys
+ *		With allow_weaker_commit the worker waits for nobody.  It then repeats an
+ *		earlier position, so that the publisher keeps what a failover can lose.
+ */
+static XLogRecPtr
+flushed_on_standbys(XLogRecPtr flushed, XLogRecPtr here)
+{
+	static XLogRecPtr safe = InvalidXLogRecPtr;
+	static XLogRecPtr next = InvalidXLogRecPtr;
+	static XLogRecPtr next_needs = InvalidXLogRecPtr;
+
+	if (pgr_commit_reached_standbys(next_needs))
+	{
+		safe = next;
+		next = flushed;
+		next_needs = here;
+	}
+	if (pgr_commit_reached_standbys(here))
+		safe = next = flushed;
+	return safe;
+}
+
 static void
 watched_send(WalReceiverConn *conn, const char *buffer, int nbytes)
 {
+	uint8 report[REPORT_SIZE];
+
 	if (IsLogicalWorker())
 	{
 		XLogRecPtr here = GetFlushRecPtr(NULL);
 
 		/* The fence last, as behind a commit. */
-		while (!pgr_commit_reached_standbys(here) || !pgr_fence_is_open())
+		while (!(pgr_commit_may_be_weaker() || pgr_commit_reached_standbys(here)) || !pgr_fence_is_open())
 			pause_a_moment();
+		if (nbytes == REPORT_SIZE && buffer[0] == 'r')
+		{
+			buffer = memcpy(report, buffer, REPORT_SIZE);
+			pgr_store_u64(report + REPORT_FLUSHED_AT,
+						  flushed_on_standbys(pgr_load_u64(report + REPORT_FLUSHED_AT), here));
+		}
 	}
 	send_report(conn, buffer, nbytes);
 }

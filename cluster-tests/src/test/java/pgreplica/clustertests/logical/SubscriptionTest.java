@@ -122,9 +122,7 @@ class SubscriptionTest {
             publisher.sql(DATABASE, "insert into t values (3)");
             awaitRows(primary, 3);
             cluster.others(primary).forEach(Quorums::stopReceiving);
-            var position = publisher
-                    .sql(DATABASE, "begin; insert into t values (4); commit; select pg_current_wal_lsn()")
-                    .single();
+            var position = insert(publisher, 4);
             awaitWorker(primary, "waits for a standby",
                     "wait_event in ('SyncRep', 'PgReplicaSubscription', 'Extension')");
             assertThat(rows(primary)).isEqualTo("3");
@@ -132,6 +130,40 @@ class SubscriptionTest {
             cluster.others(primary).forEach(Quorums::thaw);
             awaitRows(primary, 4);
             assertThat(primary.sql("select pid" + WORKER).single()).isEqualTo(worker);
+        }
+    }
+
+    @Test
+    @Guards(P3)
+    void aWorkerThatWaitsForNobodyLosesNoRow() {
+        try (var cluster = Cluster.of(3).set("pg_replica.allow_weaker_commit", "on").start();
+                var outside = Cluster.of(1).plain().set("wal_level", "logical").start()) {
+            var former = cluster.awaitWhole().awaitPrimary();
+            var standbys = cluster.others(former);
+            var publisher = outside.nodes().getFirst();
+            subscribe(former, publisher, outside.uri(), "enabled = true");
+            awaitReported(publisher, insert(publisher, 1));
+            former.sql("select pg_replica.pause()");
+
+            standbys.forEach(Quorums::stopReceiving);
+            var position = insert(publisher, 2);
+            awaitRows(former, 2);
+            var applied = former.sql("select pg_current_wal_insert_lsn()").single();
+            Await.condition("the row is on the primary's disk", LIMIT,
+                    () -> former.sql("select pg_current_wal_flush_lsn() >= '" + applied + "'").single().equals("t"),
+                    former::describe);
+            var later = insert(publisher, 3);
+            Await.condition("a report since then", LIMIT, () -> publisher
+                    .sql("select bool_or(write_lsn >= '" + later + "') from pg_stat_replication").single().equals("t"),
+                    publisher::log);
+            assertThat(isReported(publisher, position)).as("reported").isFalse();
+
+            former.sql("select pg_replica.resume()");
+            former.kill();
+            standbys.forEach(Node::kill);
+            standbys.forEach(Node::start);
+            awaitRows(cluster.awaitPrimaryOtherThan(former), 3);
+            awaitReported(publisher, later);
         }
     }
 
@@ -158,6 +190,12 @@ class SubscriptionTest {
         primary.sql(DATABASE, "create table t (i int)");
         primary.sql(DATABASE, "create subscription everything connection '" + uri
                 + "' publication everything with (copy_data = false, " + option + ")");
+    }
+
+    /** Returns where the publisher's WAL was behind it. */
+    private static String insert(Node publisher, int id) {
+        return publisher.sql(DATABASE, "begin; insert into t values (" + id + "); commit; select pg_current_wal_lsn()")
+                .single();
     }
 
     private static void prepare(Node publisher, Node primary, int id) {
