@@ -198,8 +198,9 @@ extern void pgr_left_sessions_tend(void); /* left_sessions.c */
 extern void pgr_settings_tell(void);	  /* own_settings.c */
 extern void pgr_check_tend(void);		  /* check_turns.c */
 extern void pgr_check_reloaded(void);
-extern void pgr_replay_resume(void);	  /* paused_replay.c */
-extern void pgr_refused_files_look(void); /* refused_files.c */
+extern void pgr_replay_resume(void);	   /* paused_replay.c */
+extern void pgr_refused_files_begin(void); /* refused_files.c */
+extern void pgr_refused_files_look(void);
 extern void pgr_refused_files_tend(void);
 extern void pgr_cleanup_command_tend(void); /* cleanup_command.c */
 extern void pgr_checkpoint_tend(void);		/* checkpoint.c */

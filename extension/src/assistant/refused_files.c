@@ -2,18 +2,19 @@
  * assistant/refused_files.c
  *		Configuration files that have a mistake with which a reload changes nothing.
  *
- * In a synchronous mode a primary needs a reload for each synchronous_standby_names, or takes no writes.  So it puts
- * the files back as PostgreSQL has last accepted them, which changes no other setting.  A standby that could not do
- * that is better not promoted.
+ * In a synchronous mode a primary needs a reload for each synchronous_standby_names, or takes no writes.  For that
+ * moment, a stand-in with the settings of the last good reload takes the place of postgresql.conf.  It includes no
+ * file, so the kind of the mistake does not matter, and no file of the operator's is written.  A standby that could
+ * not do that is better not promoted.
  */
 #include "postgres.h"
 
 #include <signal.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/compat.h"
 
+#include "lib/stringinfo.h"
 #include "miscadmin.h"
 #include "utils/memutils.h"
 
@@ -26,142 +27,137 @@
 
 #define LOOK_AGAIN_MS 1000
 
+#define ASIDE_ENDING ".pg_replica-aside"
+#define HEADING "# pg_replica reloads with this stand-in. Your file has the ending " ASIDE_ENDING ", and comes back.\n"
+
 /* 0: the files were good at the last reload. */
 static int64 due_ms = 0;
 
-/* The files of the last good reload: "name" is the path, and "value" the text. */
-static ConfigVariable *accepted = NULL;
+/* The text of the stand-in; NULL: this process has seen no good files. */
+static char *accepted = NULL;
+static bool stands_in = false;
 
 /* A value that cannot be used is skipped, and so is an unknown setting of an extension. */
-static bool
-stops_a_reload(const ConfigVariable *item)
+static const ConfigVariable *
+first_mistake(const ConfigVariable *item)
 {
-	return item->name == NULL || (strchr(item->name, '.') == NULL && GetConfigOption(item->name, true, false) == NULL);
+	while (item != NULL && item->name != NULL &&
+		   (strchr(item->name, '.') != NULL || GetConfigOption(item->name, true, false) != NULL))
+		item = item->next;
+	return item;
 }
 
-/* NULL for postgresql.auto.conf, too, which has the setting that a reload is needed for. */
-static char *
-text_of(const char *file)
+static bool
+is_in_auto_conf(const ConfigVariable *item)
 {
-	char *text = strstr(file, PG_AUTOCONF_FILENAME) == NULL ? pgr_file_read(file, MaxAllocSize / 2, NULL) : NULL;
-	char *copy = text != NULL ? pstrdup(text) : NULL;
-
-	free(text);
-	return copy;
+	return item->filename != NULL && strstr(item->filename, PG_AUTOCONF_FILENAME) != NULL;
 }
 
 static void
-remember(const char *file)
+remember(const ConfigVariable *items)
 {
-	MemoryContext before = MemoryContextSwitchTo(TopMemoryContext);
-	char *text = pgr_conf_value(accepted, file) == NULL ? text_of(file) : NULL;
+	StringInfoData text;
 
-	if (text != NULL)
+	initStringInfo(&text);
+	appendStringInfoString(&text, HEADING);
+	for (const ConfigVariable *item = items; item != NULL && !is_in_auto_conf(item); item = item->next)
 	{
-		ConfigVariable *entry = palloc(sizeof(ConfigVariable));
+		char *value = escape_single_quotes_ascii(item->value);
 
-		*entry = (ConfigVariable){.name = pstrdup(file), .value = text, .next = accepted};
-		accepted = entry;
+		appendStringInfo(&text, "%s = '%s'\n", item->name, value);
+		free(value);
 	}
-	MemoryContextSwitchTo(before);
+	if (accepted != NULL)
+		pfree(accepted);
+	accepted = MemoryContextStrdup(TopMemoryContext, text.data);
 }
 
-/* A file that root has added to conf.d belongs to root.  One that its owner may not write is meant to stay. */
+/* True: the files have a mistake, and the stand-in gets past it. */
 static bool
-may_replace(const char *file)
+look(const ConfigVariable *items)
 {
-	char *directory = pstrdup(file);
-	struct stat status;
+	const ConfigVariable *mistake = first_mistake(items);
+	char *directory = pstrdup(ConfigFileName);
+	bool can_pass;
 
 	get_parent_directory(directory);
-	return stat(file, &status) == 0 && (status.st_mode & S_IWUSR) != 0 && access(directory, W_OK) == 0;
-}
-
-/* What undoes an edit of this file, or NULL.  A file that had no settings is emptied, unless it may include others. */
-static const char *
-undoing(const char *file, const char *text)
-{
-	const char *former = pgr_conf_value(accepted, file);
-
-	if (accepted == NULL || text == NULL || !may_replace(file))
-		return NULL;
-	if (former == NULL)
-		return strcasestr(text, "include") == NULL ? "" : NULL;
-	return strcmp(former, text) != 0 ? former : NULL;
-}
-
-/* True: there is a mistake, and it can be undone. */
-static bool
-look(const ConfigVariable *item)
-{
-	const char *file;
-	bool can_undo;
-
-	while (item != NULL && !stops_a_reload(item))
-		item = item->next;
-	file = item == NULL ? NULL : item->filename != NULL ? item->filename : ConfigFileName;
-	can_undo = file != NULL && undoing(file, text_of(file)) != NULL;
-	pgr_finding_set(PGR_FINDING_RELOAD, file == NULL || can_undo
-											? ""
-											: psprintf("it cannot reload its configuration, which a new primary must: "
-													   "there is a mistake in %s, line %d",
-													   last_dir_separator(file) + 1, item->sourceline));
-	due_ms = file == NULL ? 0 : pgr_now_ms() + LOOK_AGAIN_MS;
-	return can_undo;
+	can_pass = mistake != NULL && accepted != NULL && !is_in_auto_conf(mistake) && access(directory, W_OK) == 0;
+	pgr_finding_set(
+		PGR_FINDING_RELOAD,
+		mistake == NULL || can_pass
+			? ""
+			: psprintf("it cannot reload its configuration, which a new primary must: "
+					   "there is a mistake in %s, line %d",
+					   last_dir_separator(mistake->filename != NULL ? mistake->filename : ConfigFileName) + 1,
+					   mistake->sourceline));
+	due_ms = mistake == NULL ? 0 : pgr_now_ms() + LOOK_AGAIN_MS;
+	return can_pass;
 }
 
 static void
-put_back(const char *file)
+stand_in(void)
 {
-	const char *text = text_of(file);
-	const char *former = undoing(file, text);
-	char *kept = psprintf("%s.refused", file);
+	char *aside = psprintf("%s" ASIDE_ENDING, ConfigFileName);
+	char *written = psprintf("%s.pg_replica", ConfigFileName);
 
-	if (former != NULL && pgr_file_write(kept, text, strlen(text)) && pgr_conf_file_replace(file, former, 0))
-		ereport(WARNING, (errmsg("pg_replica has undone an edit of \"%s\"", file),
-						  errdetail("Commits need a reload, which a mistake in the configuration files prevented."),
-						  errhint("The edited text is in \"%s\".", kept)));
-}
-
-/* The accepted files come first, since they may then include no new one.  A failure is not tried again. */
-static void
-undo_edits(void)
-{
-	bool whole = true;
-
-	for (const ConfigVariable *file = accepted; file != NULL; file = file->next)
-		if (pgr_file_may_exist(file->name))
-			put_back(file->name);
-		else
-			whole = pgr_file_write(file->name, file->value, strlen(file->value)) && whole;
-	for (const ConfigVariable *item = pgr_conf_files_read(); whole && item != NULL; item = item->next)
-		if (item->filename != NULL)
-			put_back(item->filename);
-	FreeConfigVariables(accepted);
-	accepted = NULL;
+	stands_in = pgr_file_write(written, accepted, strlen(accepted)) && rename(ConfigFileName, aside) == 0;
+	if (!stands_in || rename(written, ConfigFileName) != 0)
+	{
+		ereport(WARNING, (errmsg("pg_replica could not put a stand-in in the place of \"%s\": %m", ConfigFileName)));
+		accepted = NULL;
+		return;
+	}
+	ereport(WARNING, (errmsg("pg_replica reloads with the last good settings, and without \"%s\"", ConfigFileName),
+					  errdetail("Commits need a reload, which a mistake in the configuration files prevents."),
+					  errhint("Fix the mistake that pg_replica.check() names, or this server cannot start again.")));
+	due_ms = pgr_now_ms() + LOOK_AGAIN_MS;
 	(void) kill(PostmasterPid, SIGHUP);
+}
+
+/* Also after a crash.  A file that the operator has saved meanwhile stays. */
+static void
+end_standing_in(void)
+{
+	char start[sizeof(HEADING)];
+
+	if (!pgr_file_exists(ConfigFileName) ||
+		(pgr_file_read_start(ConfigFileName, start, sizeof(start)) && strcmp(start, HEADING) == 0))
+		(void) rename(psprintf("%s" ASIDE_ENDING, ConfigFileName), ConfigFileName);
+	stands_in = false;
 }
 
 void
 pgr_refused_files_look(void)
 {
-	const ConfigVariable *items = pgr_conf_files_read();
+	const ConfigVariable *items;
 
-	if (look(items) || due_ms != 0)
+	if (stands_in)
 		return;
-	FreeConfigVariables(accepted);
-	accepted = NULL;
-	for (remember(ConfigFileName); items != NULL; items = items->next)
-		remember(items->filename);
+	items = pgr_conf_files_read();
+	if (first_mistake(items) == NULL)
+		remember(items);
+	(void) look(items);
+}
+
+/* If the server has started with the stand-in, that has the last good settings. */
+void
+pgr_refused_files_begin(void)
+{
+	pgr_refused_files_look();
+	end_standing_in();
+	(void) look(pgr_conf_files_read());
 }
 
 void
 pgr_refused_files_tend(void)
 {
-	if (pg_atomic_exchange_u32(&pgr_sync->unread, 0) != 0 && look(pgr_conf_files_read()))
-		undo_edits();
 	if (due_ms != 0 && pgr_now_ms() >= due_ms)
+	{
+		end_standing_in();
 		(void) look(pgr_conf_files_read());
+	}
+	if (!stands_in && pg_atomic_exchange_u32(&pgr_sync->unread, 0) != 0 && look(pgr_conf_files_read()))
+		stand_in();
 	if (due_ms != 0)
 		pgr_assistant_turn_within(LOOK_AGAIN_MS);
 }

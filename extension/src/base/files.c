@@ -90,7 +90,7 @@ mode_of_new_file(const char *path)
 bool
 pgr_file_write(const char *path, const void *content, size_t length)
 {
-	char *temporary = pgr_sprintf("%s.new", path);
+	char *temporary = pgr_sprintf("%s.pg_replica-new", path);
 	int fd PGR_CLOSES = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode_of_new_file(path));
 
 	return fd >= 0 && pgr_file_write_at(fd, content, length, 0) && fsync(fd) == 0 && rename(temporary, path) == 0 &&

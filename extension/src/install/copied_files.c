@@ -8,7 +8,6 @@
 
 #include <netdb.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "base/compat.h"
 
@@ -71,8 +70,7 @@ append_to_conf(const PgrNewSetting *setting)
 	char *text = pgr_install_text_of(ConfigFileName);
 	char *line = psprintf("%s = '%s'\t" COMMENT, setting->name, escape_single_quotes_ascii(setting->value));
 
-	return text != NULL && access(ConfigFileName, W_OK) == 0 &&
-		   pgr_conf_file_replace(ConfigFileName, psprintf("%s\n%s\n", text, line), 0);
+	return text != NULL && pgr_conf_file_replace(ConfigFileName, psprintf("%s\n%s\n", text, line), 0);
 }
 
 /*

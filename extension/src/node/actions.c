@@ -365,7 +365,7 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 		case PGR_ACTION_ReadFiles:
 			pgr_sync_read_again();
 			break;
-		case PGR_ACTION_UndoMistakenEdits:
+		case PGR_ACTION_BypassMistakenFiles:
 			pg_atomic_write_u32(&pgr_sync->unread, 1);
 			pgr_assistant_wake();
 			break;

@@ -499,7 +499,7 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(55, HoldLogins, )                                                                         \
 	ACTION(56, Vouch, BOOL(for_standbys) BOOL(for_own_wal) BOOL(has_primary) I64(confirmed))         \
 	ACTION(60, Notice, I64(request_id) TEXT(text))                                                   \
-	ACTION(61, UndoMistakenEdits, )
+	ACTION(61, BypassMistakenFiles, )
 
 /* The row of Seal gives the tag PGR_ACTION_Seal, the type PgrSealAction and the member action->Seal. */
 #define TAG(number, name, fields) PGR_ACTION_##name = number,

@@ -54,7 +54,8 @@ pgr_conf_file_replace(const char *file, const char *text, mode_t withdrawn)
 	char path[PATH_MAX]; /* realpath() demands it */
 	struct stat status;
 
-	if (realpath(file, path) == NULL || stat(path, &status) != 0 || !pgr_file_write(path, text, strlen(text)))
+	if (realpath(file, path) == NULL || stat(path, &status) != 0 || access(path, W_OK) != 0 ||
+		!pgr_file_write(path, text, strlen(text)))
 		return false;
 	/* The rights of the old file's group are not for another group. */
 	if (chown(path, -1, status.st_gid) != 0 && (status.st_mode & ~withdrawn & S_IROTH) == 0)

@@ -36,7 +36,7 @@ extern ConfigVariable *pgr_conf_files_read(void);
 
 /*
  * Replaces a configuration file atomically and durably.  Keeps a symbolic link to it, and its mode without the bits
- * "withdrawn".  False, with errno set: it cannot be written.  Only its directory has to be writable.
+ * "withdrawn".  False, with errno set: it cannot be written.
  */
 extern bool pgr_conf_file_replace(const char *file, const char *text, mode_t withdrawn);
 

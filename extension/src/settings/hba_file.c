@@ -9,7 +9,6 @@
 #include "postgres.h"
 
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "lib/stringinfo.h"
 #include "utils/builtins.h"
@@ -66,8 +65,7 @@ pgr_hba_write(const char *text)
 	bool has_password = strstr(text, "ldapbindpasswd") != NULL || strstr(text, "radiussecret") != NULL;
 
 	errno = EFBIG;
-	return strlen(text) <= SIZE_LIMIT && access(HbaFileName, W_OK) == 0 &&
-		   pgr_conf_file_replace(HbaFileName, text, has_password ? S_IRWXO : 0);
+	return strlen(text) <= SIZE_LIMIT && pgr_conf_file_replace(HbaFileName, text, has_password ? S_IRWXO : 0);
 }
 
 int

@@ -151,7 +151,7 @@ public final class HostActionCodec {
                 out.list(slots, HostActionCodec::writeSlot);
             }
             case Action.ReadFiles() -> out.u8(26);
-            case Action.UndoMistakenEdits() -> out.u8(61);
+            case Action.BypassMistakenFiles() -> out.u8(61);
             case Action.WarnOfSync(var laggard) -> {
                 out.u8(27);
                 out.str(laggard);
@@ -349,7 +349,7 @@ public final class HostActionCodec {
             case 55 -> new Action.HoldLogins();
             case 56 -> new Action.Vouch(in.bool(), in.bool(), in.bool(), Words.readLsn(in));
             case 60 -> new Action.Notice(in.i64(), in.str());
-            case 61 -> new Action.UndoMistakenEdits();
+            case 61 -> new Action.BypassMistakenFiles();
             default -> throw new Malformed("unknown action " + tag);
         };
     }

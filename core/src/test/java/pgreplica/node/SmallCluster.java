@@ -427,7 +427,7 @@ final class SmallCluster {
                     Action.StartAfter _, Action.TryAgain _,
                     Action.ListNodes _, Action.ReadFiles _, Action.LookOften _, Action.HoldWrites _,
                     Action.GoOnStopping _, Action.ForgetFailure _, Action.HurryReplay _,
-                    Action.UndoMistakenEdits _, Action.ForUsers _ ->
+                    Action.BypassMistakenFiles _, Action.ForUsers _ ->
                 {}
         }
     }

@@ -111,14 +111,14 @@ class SyncSettingTest {
     }
 
     @Test
-    void onlyThePrimaryUndoesMistakenEdits() {
+    void onlyThePrimaryBypassesMistakenFiles() {
         seeNoReading("n1", "n2");
-        assertThat(cluster.last("n1", Action.UndoMistakenEdits.class)).as("before the reading is late").isEmpty();
+        assertThat(cluster.last("n1", Action.BypassMistakenFiles.class)).as("before the reading is late").isEmpty();
         cluster.now += 500;
         seeNoReading("n1", "n2");
-        assertThat(cluster.last("n1", Action.UndoMistakenEdits.class)).isPresent();
+        assertThat(cluster.last("n1", Action.BypassMistakenFiles.class)).isPresent();
         assertThat(cluster.last("n2", Action.ReadFiles.class)).isPresent();
-        assertThat(cluster.last("n2", Action.UndoMistakenEdits.class)).isEmpty();
+        assertThat(cluster.last("n2", Action.BypassMistakenFiles.class)).isEmpty();
     }
 
     private void seeNoReading(String... names) {

@@ -514,7 +514,7 @@ final class Host {
             case Action.ShutDown(var receiver) -> planned.shutDown(receiver);
             case Action.Remember memory -> postgres.observer.memory = Optional.of(memory);
             case Action.AllowDecoding(var end) -> load.decodableEnd = end.value();
-            case Action.UndoMistakenEdits _, Action.ForUsers _ -> {}
+            case Action.BypassMistakenFiles _, Action.ForUsers _ -> {}
             case Action.FlushWal() -> postgres.flushWal();
             case Action.ListNodes(var nodes) -> take(nodes);
             case Action.CompareWal(var questionId, var summary) -> postgres.compareWal(questionId, summary);

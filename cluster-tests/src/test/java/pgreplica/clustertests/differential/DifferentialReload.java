@@ -4,11 +4,14 @@ import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.nio.file.Files;
+import java.util.List;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 import pgreplica.clustertests.support.Quorums;
+import pgreplica.harness.Await;
+import pgreplica.harness.run.Exec;
 
 /** The part "reload" of ./dev differential: edits that nobody has reloaded. */
 @Tag("cluster")
@@ -33,11 +36,15 @@ class DifferentialReload {
     }
 
     private static void noteMistakenEdit(Side side) throws IOException {
-        var file = side.cluster().others(side.primary()).getFirst().files().config();
+        var next = side.cluster().others(side.primary()).getFirst();
+        var file = next.files().config();
         var accepted = Files.readString(file);
         Files.writeString(file, accepted + "work_mem = 4MB'\n");
+        next.sql("alter system set temp_buffers = '9MB'");
         side.switchOver();
-        side.note("a mistaken edit on a new primary", Files.readString(file).equals(accepted) ? "is undone" : "stays");
+        side.note("temp_buffers on a new primary with a mistaken file", next.sql("show temp_buffers").single());
+        Await.condition("the edit is there", LIMIT,
+                () -> Exec.attempt(List.of("grep", "-q", "^work_mem = 4MB'$", file.toString())).ok(), next::describe);
         Files.writeString(file, accepted);
     }
 }

@@ -89,7 +89,7 @@ class UnhealthyPrimaryTest {
 
     /**
      * synchronous_standby_names has the primary's timeline in it, so it is written anew for each primary. A mistake
-     * anywhere in its files keeps a server from reading them. If it may not undo the edit, such a primary would never
+     * anywhere in its files keeps a server from reading them. If it cannot get past that, such a primary would never
      * accept writes, and nobody else would be asked.
      */
     @Test
@@ -100,7 +100,8 @@ class UnhealthyPrimaryTest {
             var former = cluster.awaitWhole().awaitPrimary();
             var mistaken = cluster.others(former).getFirst();
             Files.writeString(mistaken.files().config(), "work_mem = 4MB'\n", StandardOpenOption.APPEND);
-            Files.setPosixFilePermissions(mistaken.files().config(), PosixFilePermissions.fromString("r--------"));
+            Files.setPosixFilePermissions(mistaken.files().config().getParent(),
+                    PosixFilePermissions.fromString("r-x------"));
             long mark = mistaken.logMark();
             Checks.switchOver(former, mistaken);
             mistaken.awaitLog(mistaken + " is elected primary", mark, Cluster.PRIMARY_LIMIT);

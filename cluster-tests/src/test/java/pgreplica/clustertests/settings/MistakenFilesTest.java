@@ -8,10 +8,13 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -29,17 +32,18 @@ import pgreplica.harness.run.Exec;
 @Tag("cluster")
 class MistakenFilesTest {
     private static final String SYNTAX_ERROR = "work_mem = 4MB'\n";
+    private static final String STANDS_IN = "reloads with the last good settings";
 
     @Test
     @Guards(P11)
-    void aNewPrimaryPutsTheLastAcceptedFileBack() throws IOException {
+    void aNewPrimaryGetsPastTheMistake() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var former = cluster.awaitWhole().awaitPrimary();
             var writer = cluster.startWriter().awaitRows(20);
-            var accepted = new HashMap<Node, String>();
+            var edited = new HashMap<Node, String>();
             for (var node : cluster.nodes()) {
-                accepted.put(node, Files.readString(node.files().config()));
                 reloadWithASyntaxError(node);
+                edited.put(node, filesOf(node));
                 awaitNextStart(node, "f");
             }
 
@@ -47,52 +51,76 @@ class MistakenFilesTest {
             var next = cluster.awaitPrimaryOtherThan(former);
             writer.awaitRows(20).stop();
             assertThat(writer.acknowledgedButMissingFrom(next)).isEmpty();
-            assertThat(next.files().config()).hasContent(accepted.get(next));
-            assertThat(refused(next.files().config())).hasContent(accepted.get(next) + SYNTAX_ERROR);
-            assertThat(next.log()).contains("has undone an edit of");
-            for (var other : cluster.others(next)) {
-                assertThat(other.files().config()).as("needs no reload").hasContent(accepted.get(other) + SYNTAX_ERROR);
-            }
+            assertThat(next.log()).contains(STANDS_IN);
+            for (var other : cluster.others(next)) assertThat(other.log()).doesNotContain(STANDS_IN);
+            awaitFiles(next, edited.get(next));
+            awaitNextStart(next, "f");
         }
     }
 
-    /** Nobody has reloaded the edit, in which root replaces an included file by one with a misspelled setting. */
+    /** Nobody has reloaded these edits: an included file is renamed, and root adds one that only root may read. */
     @Test
     @Guards(P11)
     @Tag("turn")
     void aPrimaryGoesOnAloneWithTheSettingsThatItHad() throws IOException {
         try (var cluster = Cluster.of(3).layout(Layout.WITNESS).create()) {
             var primary = cluster.nodes().getFirst();
-            var included = Files.createDirectory(primary.files().home().resolve("conf.d"));
-            var before = Files.writeString(included.resolve("before.conf"), "work_mem = 77MB\n");
-            for (var path : List.of(included, before)) Files.setOwner(path, Files.getOwner(primary.files().config()));
-            Files.writeString(primary.files().config(), "include_dir '" + included + "'\n", StandardOpenOption.APPEND);
+            var config = primary.files().config();
+            var included = Files.createDirectory(config.resolveSibling("conf.d"));
+            var memory = Files.writeString(config.resolveSibling("memory.conf"),
+                    "work_mem = 77MB\ncluster_name = 'it''s a \\\\'\n");
+            Files.writeString(config, "include 'memory.conf'\ninclude_dir 'conf.d'\n", StandardOpenOption.APPEND);
             cluster.startAll();
             assertThat(cluster.awaitWhole().awaitPrimary()).isEqualTo(primary);
             var standby = cluster.others(primary).getFirst();
             primary.sql("create extension if not exists pg_replica");
             Quorums.awaitOneMind(cluster, 1, List.of(standby));
-            Files.delete(before);
-            var after = Files.writeString(included.resolve("after.conf"), "wrok_mem = 88MB\n");
+            Files.move(memory, config.resolveSibling("postgresql.conf.new"));
+            Files.createFile(included.resolve("secret.conf"), PosixFilePermissions.asFileAttribute(Set.of()));
+            var edited = filesOf(primary);
 
             standby.kill();
             primary.sql("postgres", "create table written ()", Cluster.PRIMARY_LIMIT);
             assertThat(primary.sql("show work_mem").single()).isEqualTo("77MB");
-            assertThat(refused(after)).hasContent("wrok_mem = 88MB");
-            assertThat(refused(primary.files().config())).doesNotExist();
+            awaitFiles(primary, edited);
+
+            standby.start();
+            Quorums.awaitOneMind(cluster, 1, List.of(standby));
+            awaitFiles(primary, edited);
+        }
+    }
+
+    /** The files are as a crash in that second leaves them. */
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void theOperatorsFileComesBackAfterACrash() throws IOException {
+        try (var cluster = Cluster.of(1).start()) {
+            var node = cluster.awaitPrimary();
+            node.kill();
+            var config = node.files().config();
+            var accepted = Files.readString(config);
+            Files.writeString(config, SYNTAX_ERROR, StandardOpenOption.APPEND);
+            var edited = filesOf(node);
+            Files.move(config, Path.of(config + ".pg_replica-aside"));
+            Files.writeString(config, "# pg_replica reloads with this stand-in. Your file has the ending "
+                    + ".pg_replica-aside, and comes back.\n" + accepted);
+            node.start();
+            cluster.awaitPrimary().sql("create table written ()");
+            awaitFiles(node, edited);
         }
     }
 
     @Test
     @Guards(P11)
     @Tag("turn")
-    void aStandbyThatMayNotChangeTheFileIsPromotedOnlyWhenItCanReload() throws IOException {
+    void aStandbyWithAReadOnlyDirectoryIsPromotedOnlyWhenItCanReload() throws IOException {
         try (var cluster = Quorums.of(3).start()) {
             var former = cluster.awaitWhole().awaitPrimary();
             var mended = cluster.others(former).getLast();
             for (var node : cluster.nodes()) {
                 Files.writeString(node.files().config(), SYNTAX_ERROR, StandardOpenOption.APPEND);
-                Exec.run(List.of("chmod", "a-w", node.files().config().toString()));
+                Exec.run(List.of("chmod", "a-w", node.files().config().getParent().toString()));
                 node.sql("select pg_reload_conf()");
             }
             var named = "select count(*) from pg_replica.members()"
@@ -103,7 +131,6 @@ class MistakenFilesTest {
             former.sql("create table written ()");
 
             former.kill();
-            Files.delete(mended.files().config());
             mended.reconfigure(Map.of());
             assertThat(cluster.awaitPrimaryOtherThan(former)).isEqualTo(mended);
             mended.sql("insert into written default values");
@@ -130,8 +157,17 @@ class MistakenFilesTest {
         });
     }
 
-    private static Path refused(Path file) {
-        return Path.of(file + ".refused");
+    /** The name, inode, owner, mode and time of each file beside postgresql.conf; empty if one is just going. */
+    private static String filesOf(Node node) {
+        var listing = Exec.attempt(List.of("find", node.files().config().getParent().toString(), "-type", "f",
+                "-printf", "%p %i %u %m %T@\\n"));
+        return listing.ok() ? listing.output().lines().sorted().collect(Collectors.joining("\n")) : "";
+    }
+
+    private static void awaitFiles(Node node, String files) {
+        assertThat(files).contains("postgresql.conf");
+        Await.condition("the operator's files are as they were", Cluster.PRIMARY_LIMIT,
+                () -> filesOf(node).equals(files), () -> files + "\nare now\n" + filesOf(node));
     }
 
     private static void awaitNextStart(Node node, String ok) {

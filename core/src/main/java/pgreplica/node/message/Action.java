@@ -161,8 +161,8 @@ public sealed interface Action {
     /** The server reads its configuration files once more. */
     record ReadFiles() implements Plain {}
 
-    /** If a mistake in the configuration files stops their reading, they are put back as they were last read. */
-    record UndoMistakenEdits() implements Plain {}
+    /** If a mistake in the configuration files stops their reading, the last good settings stand in. */
+    record BypassMistakenFiles() implements Plain {}
 
     /** Tells the operator which process does not use the setting that {@link SetSync} wrote, and why that may be. */
     record WarnOfSync(String laggard) implements ForUsers {}

@@ -52,7 +52,7 @@ public final class SyncSetting {
     public static void moveOn(Turn turn) {
         if (turn.sync.isKnown() || !turn.sync.reading().written()) return;
         // Only the primary's setting holds up commits, so the other nodes leave an operator's files alone.
-        if (turn.sync.isOverdue(turn.now) && Primary.servesHere(turn)) turn.act(new Action.UndoMistakenEdits());
+        if (turn.sync.isOverdue(turn.now) && Primary.servesHere(turn)) turn.act(new Action.BypassMistakenFiles());
         if (turn.sync.needsSecondReading() || turn.sync.isOverdue(turn.now)) {
             turn.act(new Action.ReadFiles());
             turn.sync = turn.sync.asked(turn.now);

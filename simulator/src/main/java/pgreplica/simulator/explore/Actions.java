@@ -37,7 +37,7 @@ final class Actions {
                 };
                 case Action.Log _, Action.Reply _, Action.AllowReplication _, Action.EnsureSlots _, Action.WakeAt _,
                         Action.NoteFloor _, Action.FlushWal _, Action.CompareWal _, Action.ListNodes _,
-                        Action.ReadFiles _, Action.UndoMistakenEdits _,
+                        Action.ReadFiles _, Action.BypassMistakenFiles _,
                         Action.LookOften _, Action.Remember _, Action.ForUsers _ ->
                     false;
                 default -> true;
@@ -99,7 +99,7 @@ final class Actions {
             }
             case Action.EnsureSlots _, Action.NoteFloor _, Action.Reply _, Action.Log _, Action.WakeAt _,
                     Action.FlushWal _, Action.CompareWal _, Action.StartAfter _, Action.TryAgain _, Action.ListNodes _,
-                    Action.ReadFiles _, Action.UndoMistakenEdits _, Action.LookOften _,
+                    Action.ReadFiles _, Action.BypassMistakenFiles _, Action.LookOften _,
                     Action.HurryReplay _, Action.Remember _, Action.ForgetFailure _, Action.ForUsers _ ->
                 {}
         }
