@@ -16,6 +16,7 @@
 
 #include "lib/stringinfo.h"
 #include "miscadmin.h"
+#include "storage/ipc.h"
 #include "utils/memutils.h"
 
 #include "assistant/assistant.h"
@@ -62,10 +63,10 @@ remember(const ConfigVariable *items)
 	appendStringInfoString(&text, HEADING);
 	for (const ConfigVariable *item = items; item != NULL && !is_in_auto_conf(item); item = item->next)
 	{
-		char *value = escape_single_quotes_ascii(item->value);
-
-		appendStringInfo(&text, "%s = '%s'\n", item->name, value);
-		free(value);
+		appendStringInfo(&text, "%s = '", item->name);
+		for (const char *c = item->value; *c != '\0'; c++)
+			appendStringInfo(&text, strchr("'\\\n", *c) != NULL ? "\\%03o" : "%c", *c);
+		appendStringInfoString(&text, "'\n");
 	}
 	if (accepted != NULL)
 		pfree(accepted);
@@ -139,6 +140,12 @@ pgr_refused_files_look(void)
 	(void) look(items);
 }
 
+static void
+end_at_exit(int code, Datum argument)
+{
+	end_standing_in();
+}
+
 /* If the server has started with the stand-in, that has the last good settings. */
 void
 pgr_refused_files_begin(void)
@@ -146,6 +153,7 @@ pgr_refused_files_begin(void)
 	pgr_refused_files_look();
 	end_standing_in();
 	(void) look(pgr_conf_files_read());
+	on_proc_exit(end_at_exit, (Datum) 0);
 }
 
 void

@@ -68,7 +68,7 @@ class MistakenFilesTest {
             var config = primary.files().config();
             var included = Files.createDirectory(config.resolveSibling("conf.d"));
             var memory = Files.writeString(config.resolveSibling("memory.conf"),
-                    "work_mem = 77MB\ncluster_name = 'it''s a \\\\'\n");
+                    "work_mem = 77MB\napp.note = 'it''s\\n1 \\\\'\n");
             Files.writeString(config, "include 'memory.conf'\ninclude_dir 'conf.d'\n", StandardOpenOption.APPEND);
             cluster.startAll();
             assertThat(cluster.awaitWhole().awaitPrimary()).isEqualTo(primary);
@@ -82,6 +82,7 @@ class MistakenFilesTest {
             standby.kill();
             primary.sql("postgres", "create table written ()", Cluster.PRIMARY_LIMIT);
             assertThat(primary.sql("show work_mem").single()).isEqualTo("77MB");
+            assertThat(primary.sql("show app.note").single()).isEqualTo("it's\n1 \\");
             awaitFiles(primary, edited);
 
             standby.start();
