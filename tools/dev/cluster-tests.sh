@@ -35,11 +35,11 @@ tests_that_remain() {
 }
 
 # What -Dtest is for each run of Maven, one a line, if no test is named. $1 is "none" if no test is left out.
-# $2, if not empty, is a class that runs elsewhere.
+# $2, if not empty, lists classes that run elsewhere.
 runs_of_all_tests() {
     # Beside the servers of three other tests, its compiler gets too little processor time to end within its limit.
     local alone=InstallByHandTest remaining
-    remaining=$(tests_that_remain)${2:+,!$2}
+    remaining=$(tests_that_remain)${2:+,!${2//,/,!}}
     [[ $1 != none || $remaining == *"!$alone"* ]] || echo "$alone"
     echo "$remaining,!$alone"
 }
@@ -78,7 +78,7 @@ cluster_tests() {
             --pg | --pg=* | [1-9]*) ;;
             *) die "cluster-tests does not know \"$argument\"." \
                 "It takes: [--pg VERSION] [--essential] [--basic | --short | --turn=0..17] [-Dtest=NAME]" \
-                "[--without=CLASS] [--layout=three|five|witness|priority-0] [--long-loops] [--speed | --no-speed]" ;;
+                "[--without=CLASS,...] [--layout=three|five|witness|priority-0] [--long-loops] [--speed | --no-speed]" ;;
         esac
     done
     [[ -z $without || -z $basic$turn && ${properties[*]} != *-Dtest=* ]] ||

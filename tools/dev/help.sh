@@ -33,7 +33,7 @@ more_help() {
 
 Options:
 ./dev cluster-tests                which: --basic (those of ./dev test), --essential, --short, --turn=N,
-                                   --without=CLASS, --no-speed, or --speed (one at a time, with limits of speed).
+                                   --without=CLASSES, --no-speed, or --speed (one at a time, with limits of speed).
                                    How: --pg N, --layout=three|five|witness|priority-0, --long-loops
 ./dev test --pg 15,17,18           test-more, with all cluster tests on each of these versions
 ./dev lint java|c|shell            all sources of a language

@@ -27,7 +27,8 @@ stages_of_release() {
         "${SMALL_CHECKS[@]}" dist maven-verify "lint java"
 
     stage deb
-    stage cluster-tests --no-speed $cheap
+    # Ansible needs much processor time. AnsibleTlsTest and AnsibleUpgradeTest stay, and ./dev prove runs all.
+    stage cluster-tests --no-speed $cheap --without=AnsibleTest,AnsibleInventoryTest,AnsibleMinorUpgradeTest
     stage hardened
     stage cluster-tests --pg 17 --essential --layout=witness $cheap
     stage cluster-tests --pg 17 --no-speed "-Dtest=FormerReleaseTest,CollationTest,$(tests_that_need 17)"
