@@ -78,7 +78,7 @@ cluster_tests() {
             --pg | --pg=* | [1-9]*) ;;
             *) die "cluster-tests does not know \"$argument\"." \
                 "It takes: [--pg VERSION] [--essential] [--basic | --short | --turn=0..17] [-Dtest=NAME]" \
-                "[--without=CLASS,...] [--layout=three|five|witness|priority-0] [--long-loops] [--speed | --no-speed]" ;;
+                "[--without=CLASSES] [--layout=three|five|witness|priority-0] [--long-loops] [--speed | --no-speed]" ;;
         esac
     done
     [[ -z $without || -z $basic$turn && ${properties[*]} != *-Dtest=* ]] ||
