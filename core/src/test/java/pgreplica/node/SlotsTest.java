@@ -43,6 +43,21 @@ class SlotsTest {
                 new Slot("pg_replica_n3", Lsn.ZERO, true));
     }
 
+    /** Since PostgreSQL 18 nobody streams from a lost slot, and commits may be waiting for that standby. */
+    @Test
+    void aPrimaryMakesALostSlotAnewAtOnce() {
+        var primary = cluster.member("n1");
+        for (int round = 0; round < 2; round++) {
+            primary.slots = List.of("pg_replica_n2", "pg_replica_n3");
+            cluster.give("n1", primary.look());
+            cluster.done.clear();
+            primary.slots = List.of("pg_replica_n3");
+            cluster.give("n1", primary.look());
+            cluster.give("n1", primary.look());
+            assertThat(cluster.done).filteredOn(one -> one.action() instanceof Action.EnsureSlots).hasSize(1);
+        }
+    }
+
     /**
      * P3: a subscriber gets nothing that a majority of the voters could elect without, whatever pg_replica.nodes says.
      */

@@ -131,6 +131,8 @@ final class SmallCluster {
         UnaryOperator<String> showsAs = streams -> streams;
         UnaryOperator<Lsn> confirms = flushed -> flushed;
         List<Observation.Receiver> receivers = List.of();
+        /** Its physical slots that keep WAL. */
+        List<String> slots = List.of();
         /** The term it was found sealed in since it followed anybody. */
         Optional<Term> sealed = Optional.empty();
         final ArrayDeque<Event> inbox = new ArrayDeque<>();
@@ -149,7 +151,7 @@ final class SmallCluster {
             return new Observation(phase, systemIdentifier, timeline, replayed, new Lsn(end.value() + halfRecordBytes),
                     endProven && phase != Phase.STARTING,
                     upstream.isPresent(), upstream.map(NodeId::name).orElse(""), parent, fork,
-                    checkpointOnTimeline, pristine, flags, identity, List.of(),
+                    checkpointOnTimeline, pristine, flags, identity, slots,
                     phase == Phase.PRIMARY ? receivers : List.of(), oldest,
                     failure);
         }

@@ -24,7 +24,8 @@ public final class SlotsOfNodes {
         boolean decodes = turn.observed.isPrimary() && turn.server.failoverSlots() > 0
                 && turn.cluster.required().isPresent();
         long interval = turn.settings.electionTimeoutMillis() * (decodes ? 1L : 10L);
-        boolean due = turn.now - turn.slots.atMillis() >= interval;
+        // Since PostgreSQL 18 nobody streams from a lost slot, and commits may be waiting for its node.
+        boolean due = turn.now - turn.slots.atMillis() >= interval || turn.observed.isPrimary() && turn.slotWasLost();
         if (!due && !turn.factsChanged()) return;
         var slots = new ArrayList<Slot>();
         int majority = turn.raft.configuration().majority();
