@@ -56,10 +56,10 @@ need_companions() (
 ) 9>"$BUILD/companions.lock"
 
 # The cluster tests take the extension from build/; nothing is installed. With --short those with the tag "long" are
-# left out, and with --turn=N also those whose turn it is not.
+# left out, and with --turn=N also those whose turn it is not. --slower runs only those with the tag "long" or "turn".
 cluster_tests() {
     local version groups='' turn='' excluded=none failed=0 properties=() traces begun reports runs=('') tests
-    local basic='' layout='' without='' name speed=''
+    local basic='' layout='' without='' name speed='' slower=''
     for argument in "$@"; do
         case $argument in
             -D*) properties+=("$argument") ;;
@@ -70,6 +70,7 @@ cluster_tests() {
                 properties+=("-Dpgreplica.layout=$layout")
                 ;;
             --short) excluded=long ;;
+            --slower) slower=',!long & !turn' ;;
             --long-loops) properties+=(-Dpgreplica.longLoops=true) ;;
             --speed) speed=only properties+=(-Dpgreplica.speed=true -Dcluster.forks=1) ;;
             --no-speed) speed=none ;;
@@ -77,7 +78,7 @@ cluster_tests() {
             --turn=[0-9] | --turn=1[0-7]) excluded=long turn=${argument#*=} ;;
             --pg | --pg=* | [1-9]*) ;;
             *) die "cluster-tests does not know \"$argument\"." \
-                "It takes: [--pg VERSION] [--essential] [--basic | --short | --turn=0..17] [-Dtest=NAME]" \
+                "It takes: [--pg VERSION] [--essential] [--basic | --short | --slower | --turn=0..17] [-Dtest=NAME]" \
                 "[--without=CLASSES] [--layout=three|five|witness|priority-0] [--long-loops] [--speed | --no-speed]" ;;
         esac
     done
@@ -127,7 +128,7 @@ cluster_tests() {
     [[ -z ${PGREPLICA_REPORTS:-} || -z ${runs[0]} ]] || touch -d @0 "$begun"
     for tests in "${runs[@]}"; do
         PGREPLICA_PG=${version:-$PGREPLICA_PG} quiet_maven -pl cluster-tests -am -Dcluster.skip=false \
-            -DexcludedGroups="$excluded${layout:+,not-$layout}" ${tests:+"-Dtest=$tests"} \
+            -DexcludedGroups="$excluded$slower${layout:+,not-$layout}" ${tests:+"-Dtest=$tests"} \
             -Dgroups="$groups" ${version:+-Dsurefire.reportNameSuffix="$version" -DtempDir="surefire-$name"} \
             -Dpgreplica.traces="$traces" -Dpgreplica.crashes=true \
             -Dsurefire.failIfNoSpecifiedTests=false "${properties[@]}" test || failed=1

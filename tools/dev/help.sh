@@ -17,11 +17,11 @@ help() {
 ./dev test --changed             what your change can break
 ./dev test                       unit tests, a simulation, real failovers
 ./dev test-more                  the rest of what CI runs
-./dev release-tests              all that must pass for a release; resumable
+./dev release-tests              what a release needs besides CI; resumable
 ./dev prove [--minutes=N]        long loops, fresh seeds, planted bugs
 
 On two cores, test takes about 4 minutes after the build. With test-more it
-takes 15 to 35 minutes. release-tests takes 2 to 3 hours, prove its budget.
+takes 15 to 35 minutes. release-tests takes 2 hours, prove its budget.
 
 ./dev help --all                 all commands and options
 END
@@ -32,7 +32,7 @@ more_help() {
     cat <<'END'
 
 Options:
-./dev cluster-tests                which: --basic (those of ./dev test), --essential, --short, --turn=N,
+./dev cluster-tests                which: --basic (those of ./dev test), --essential, --short, --slower, --turn=N,
                                    --without=CLASSES, --no-speed, or --speed (one at a time, with limits of speed).
                                    How: --pg N, --layout=three|five|witness|priority-0, --long-loops
 ./dev test --pg 15,17,18           test-more, with all cluster tests on each of these versions

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Part of ./dev: all that must pass on the code of a release. Loops are short, seeds are fixed, nothing takes turns.
+# Part of ./dev: what a release must pass besides .ci/run. Loops are short, seeds are fixed, nothing takes turns.
 
 # What -Dtest is for the tests that need the major version $1: the classes that skip a test on earlier ones, and what
 # planted bugs name for it.
@@ -22,35 +22,32 @@ stages_of_release() {
     # need 17 or 19, and those of speed, do without.
     local script cheap=-Dpgreplica.cheap=true
     stage heap-fixes
-    # Tests on servers often wait. These use the processor time that they leave.
-    beside "sim --from 1 --seeds 200" "explore directed --short" "$SHORT_TWIN" "${CHECKS_IN_TURN[@]}" \
-        "${SMALL_CHECKS[@]}" dist maven-verify "lint java"
-
     stage deb
-    # Ansible needs much processor time. AnsibleTlsTest and AnsibleUpgradeTest stay, and ./dev prove runs all.
-    stage cluster-tests --no-speed $cheap --without=AnsibleTest,AnsibleInventoryTest,AnsibleMinorUpgradeTest
-    stage hardened
-    stage cluster-tests --pg 17 --essential --layout=witness $cheap
-    stage cluster-tests --pg 17 --no-speed "-Dtest=FormerReleaseTest,CollationTest,$(tests_that_need 17)"
-    stage cluster-tests --pg 18 --essential --layout=five $cheap -Dcluster.forks=3
-    stage cluster-tests --pg 19 --essential --layout=priority-0 $cheap
-    stage cluster-tests --pg 19 --no-speed "-Dtest=$(tests_that_need 19)"
-
-    # Most of these run one cluster at a time, and so leave a processor free.
-    NICE=0 beside "image compose ${COMPOSE_STORIES[*]}" "image kubernetes ${KUBERNETES_STORIES[*]}"
-    stage cluster-tests --pg 16 --essential --layout=three $cheap
-    stages_in_turn "differential "{server,pg_ctl,promotion,shutdown,reload,standbys,failover}
-    stages_in_turn "differential "{commands,disk,tools,pgbackrest,debian,extensions}
-    stage differential --pg 17 slots
-    stage major-upgrade 15 17 refusals asked whole removals undone rhel
-    stage rpm
-    stage former-clients
-    join_stages
-
     # These have limits of speed, so nothing runs beside them.
     stage cluster-tests --speed
     stage cluster-tests --pg 17 --speed "-Dtest=$(tests_that_need 17)"
     stage clients
+
+    # Tests on servers often wait. These use the processor time that they leave.
+    beside "sim --from 1 --seeds 200" "${CHECKS_IN_TURN[@]}" "${SMALL_CHECKS[@]}" dist
+    NICE=0 beside "differential "{server,pg_ctl,promotion,shutdown,reload,standbys,failover} \
+        "differential "{commands,disk,tools,pgbackrest,debian,extensions} "differential --pg 17 slots"
+    # Ansible needs much processor time. AnsibleTlsTest and AnsibleUpgradeTest stay, and ./dev prove runs all.
+    stage cluster-tests --slower --no-speed $cheap --without=AnsibleTest,AnsibleInventoryTest,AnsibleMinorUpgradeTest
+    stage cluster-tests --pg 17 --essential --layout=witness $cheap
+    stage cluster-tests --pg 17 --no-speed "-Dtest=FormerReleaseTest,CollationTest,$(tests_that_need 17)"
+    stage cluster-tests --pg 18 --essential --layout=five $cheap -Dcluster.forks=3
+
+    # Most of these run one cluster at a time, and so leave a processor free.
+    NICE=0 beside "image compose ${COMPOSE_STORIES[*]}" "image kubernetes ${KUBERNETES_STORIES[*]}"
+    stage cluster-tests --pg 19 --essential --layout=priority-0 $cheap -Dcluster.forks=3
+    stage cluster-tests --pg 19 --no-speed "-Dtest=$(tests_that_need 19)"
+    NICE=0 beside "cluster-tests --pg 16 --essential --layout=three $cheap" rpm
+    stage major-upgrade 15 17 refusals asked whole removals undone rhel
+    stage former-clients
+    join_stages
+
+    # This has a limit of speed, too, and needs the image.
     stage image kubernetes follows_a_switchover_in_time
 
     for script in $([ $# = 0 ] || find "$@" -type f -executable | LC_ALL=C sort); do stage script "$script"; done
