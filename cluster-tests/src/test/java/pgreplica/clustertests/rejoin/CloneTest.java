@@ -79,6 +79,28 @@ class CloneTest {
         });
     }
 
+    /** Since PostgreSQL 18 nobody streams from a lost slot. The next routine look at the slots is 150 s away. */
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    void thePrimaryMakesALostSlotAnewAtOnce() {
+        try (var cluster = Cluster.of(3).set("max_slot_wal_keep_size", "32MB").set("wal_keep_size", "0")
+                .set("pg_replica.election_timeout", "15s").start()) {
+            var primary = cluster.awaitPrimary();
+            var node = cluster.others(primary).getFirst();
+            node.stop();
+            awaitInactive("pg_replica_" + node, primary);
+            long mark = primary.logMark();
+            for (int segment = 0; segment < 5; segment++) {
+                primary.sql("create table passing_" + segment + " ()");
+                primary.sql("select pg_switch_wal()");
+            }
+            primary.sql("checkpoint");
+            assertThat(primary.logSince(mark)).containsPattern("invalidating .*slot \"pg_replica_" + node);
+            primary.awaitLog("makes slot \"pg_replica_" + node + "\" anew", mark, Cluster.PRIMARY_LIMIT);
+        }
+    }
+
     /** First only its slot is gone, then the WAL that it needs as well. */
     @Test
     @Guards({P7, P10, P11})
