@@ -21,7 +21,7 @@ help() {
 ./dev prove [--minutes=N]        long loops, fresh seeds, planted bugs
 
 On two cores, test takes about 4 minutes after the build. With test-more it
-takes 15 to 35 minutes. release-tests takes 2 hours, prove its budget.
+takes 15 to 35 minutes. release-tests takes 3 hours, prove its budget.
 
 ./dev help --all                 all commands and options
 END
