@@ -132,13 +132,14 @@ class StaleAnswersTest {
             primary.sql("app", OBJECTS);
             dump.query("begin isolation level repeatable read; select pg_sleep(10) from account", LIMIT);
             long mark = primary.logMark();
-            cluster.others(primary).forEach(Node::freeze);
+            var others = cluster.voters().stream().filter(node -> node != primary).toList();
+            others.forEach(Node::freeze);
             primary.awaitLog("writes are refused here", mark, LIMIT);
             var read = CompletableFuture.supplyAsync(() -> refusal(dump, "table account"));
             Await.condition("the read waits, or has ended", LIMIT, () -> read.isDone() || !primary
                     .sql("select from pg_stat_activity where state = 'active' and query = 'table account'").values()
                     .isEmpty(), primary::describe);
-            cluster.others(primary).forEach(Node::thaw);
+            others.forEach(Node::thaw);
             assertThat(read.join()).isEqualTo("answered: [[100]]");
         }
     }
