@@ -89,10 +89,11 @@ public final class SlowLink implements AutoCloseable {
             var tapped = capture.stream();
             long left = limit;
             for (int length; (length = read(from, buffer)) >= 0; left -= length) {
-                if (length > left) return;
-                var bytes = Arrays.copyOf(buffer, length);
+                // One read can bring an answer that is within the limit together with WAL that is not.
+                var bytes = Arrays.copyOf(buffer, (int) Math.min(length, left));
                 tapped.accept(bytes);
                 line.schedule(() -> write(to, bytes), delay.toNanos(), TimeUnit.NANOSECONDS);
+                if (length > left) return;
             }
             line.schedule(() -> forget(from, to), delay.toNanos(), TimeUnit.NANOSECONDS);
         }
