@@ -92,7 +92,7 @@ prove() {
         return
     fi
     build
-    build_former_releases "$(fetched 17 18 | paste -sd,)"
+    build_former_releases "$(fetched 16 17 18 | paste -sd,)"
     name_former_releases
     say "the seed is $seed"
     run_within $((minutes * 60)) stages_of_prove "$seed"

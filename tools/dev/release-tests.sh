@@ -13,7 +13,7 @@ prepare_release_tests() {
     [ "$(uname -m)" != x86_64 ] || tools/servers "$SERVERS" "$OWN-arm64"
     need_extensions "$OWN"
     need_assertions "$OWN"
-    build_former_releases 17
+    build_former_releases 16,17
     # shellcheck disable=SC2086 # One word for each version.
     build_for $SUPPORTED
 }

@@ -142,9 +142,9 @@ public class FormerReleaseTest {
         var directory = System.getenv(variable);
         assumeTrue(directory != null, variable + " names no former release");
         var build = Path.of(directory);
-        if (PgInstall.find(String.valueOf(Comparison.VERSION)).system().isEmpty()) return build;
-        build = build.resolve(String.valueOf(Comparison.VERSION));
-        assumeTrue(Files.isDirectory(build), variable + " is not built for this version");
+        var version = String.valueOf(Comparison.VERSION);
+        if (Files.isDirectory(build.resolve(version))) return build.resolve(version);
+        assumeTrue(PgInstall.find(version).system().isEmpty(), variable + " is not built for this version");
         return build;
     }
 
