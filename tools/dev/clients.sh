@@ -58,10 +58,10 @@ former_clients() {
         say "the applications of $FORMER_RELEASE with the libraries in $libraries/clients"
         cp -r "$libraries/clients/java/src" "$work/clients/java"
         cp "$libraries"/clients/node/*.js "$work/clients/node"
-        # Only this release can replay the traces of its servers.
+        # Only this release can replay the traces of its servers. Its Java library needs Java 25.
         env -u PGREPLICA_REPORTS PGREPLICA_BUILD="$BUILD" "$work/dev" cluster-tests -Dpgreplica.cheap=true \
             -Dtest=CommitsInDoubtTest "-Dpgreplica.traces=$work/traces" "-Dpgreplica.node=$work/clients/node" \
-            "-Dpgreplica.drivers=$SERVERS/drivers/run"
+            "-Dpgreplica.drivers=$SERVERS/drivers/run" -Dmaven.compiler.release=25
     done
     replay_kept_traces "$work/traces"
 }
