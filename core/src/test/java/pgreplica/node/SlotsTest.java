@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
@@ -45,17 +46,35 @@ class SlotsTest {
 
     /** Since PostgreSQL 18 nobody streams from a lost slot, and commits may be waiting for that standby. */
     @Test
-    void aPrimaryMakesALostSlotAnewAtOnce() {
-        var primary = cluster.member("n1");
-        for (int round = 0; round < 2; round++) {
-            primary.slots = List.of("pg_replica_n2", "pg_replica_n3");
-            cluster.give("n1", primary.look());
-            cluster.done.clear();
-            primary.slots = List.of("pg_replica_n3");
-            cluster.give("n1", primary.look());
-            cluster.give("n1", primary.look());
-            assertThat(cluster.done).filteredOn(one -> one.action() instanceof Action.EnsureSlots).hasSize(1);
-        }
+    void aPrimaryAsksForTheLostSlotOfAWaitingStandbyUntilItIsThere() {
+        cluster.member("n1").slots = List.of("pg_replica_n3");
+        assertThat(requestsInThreeTimeouts()).as("while it streams").isLessThanOrEqualTo(1);
+        cluster.member("n2").ignores = action -> action instanceof Action.Follow;
+        cluster.member("n2").upstream = Optional.empty();
+        assertThat(requestsInThreeTimeouts()).as("while it waits").isBetween(4L, 10L);
+        cluster.member("n1").slots = List.of("pg_replica_n2", "pg_replica_n3");
+        assertThat(requestsInThreeTimeouts()).as("with its slot").isLessThanOrEqualTo(1);
+    }
+
+    /** On a disk that is nearly full, each new slot is soon given up again, and that costs a checkpoint. */
+    @Test
+    void theLostSlotOfANodeThatIsAwayIsNotUrgent() {
+        cluster.member("n1").slots = List.of("pg_replica_n2", "pg_replica_n3");
+        cluster.member("n2").ignores = action -> action instanceof Action.Follow;
+        cluster.member("n2").upstream = Optional.empty();
+        requestsInThreeTimeouts();
+        cluster.kill("n2");
+        // The next routine request is then at least seven timeouts away.
+        while (requestsInThreeTimeouts() == 0) cluster.run(5);
+        cluster.member("n1").slots = List.of("pg_replica_n3");
+        assertThat(requestsInThreeTimeouts()).isZero();
+    }
+
+    private long requestsInThreeTimeouts() {
+        cluster.done.clear();
+        cluster.run(3000);
+        return cluster.done.stream()
+                .filter(one -> one.node().name().equals("n1") && one.action() instanceof Action.EnsureSlots).count();
     }
 
     /**

@@ -79,25 +79,48 @@ class CloneTest {
         });
     }
 
-    /** Since PostgreSQL 18 nobody streams from a lost slot. The next routine look at the slots is 150 s away. */
+    /** The primary's next routine look at the slots is 150 s away. */
     @Test
     @Guards(P11)
     @Tag("long")
-    void thePrimaryMakesALostSlotAnewAtOnce() {
-        try (var cluster = Cluster.of(3).set("max_slot_wal_keep_size", "32MB").set("wal_keep_size", "0")
-                .set("pg_replica.election_timeout", "15s").start()) {
+    void aStandbyThatWaitsForItsSlotGetsItSoon() {
+        try (var cluster = Cluster.of(3).set("pg_replica.election_timeout", "15s").start()) {
             var primary = cluster.awaitPrimary();
             var node = cluster.others(primary).getFirst();
             node.stop();
             awaitInactive("pg_replica_" + node, primary);
-            long mark = primary.logMark();
-            for (int segment = 0; segment < 5; segment++) {
-                primary.sql("create table passing_" + segment + " ()");
-                primary.sql("select pg_switch_wal()");
+            primary.sql("select pg_drop_replication_slot('pg_replica_" + node + "')");
+            node.start().awaitStreaming(Cluster.PRIMARY_LIMIT);
+        }
+    }
+
+    /**
+     * A standby's slots lag, so the first checkpoint after its promotion invalidates them. Since PostgreSQL 18 nobody
+     * streams from such a slot, and the new primary opens only when the former one does.
+     */
+    @Test
+    @Guards(P11)
+    @Tag("long")
+    @Tag("essential")
+    @Tag("not-witness")
+    @Tag("not-priority-0")
+    void aSwitchoverOutlastsTheLossOfTheFormerPrimarysSlot() {
+        try (var cluster = Cluster.of(3).set("wal_keep_size", "0").set("max_slot_wal_keep_size", "32MB").start()) {
+            var primary = cluster.awaitPrimary();
+            cluster.others(primary).getLast().stop();
+            var next = cluster.others(primary).getFirst();
+            for (int round = 0; round < 10; round++) {
+                for (int segment = 0; segment < 4; segment++) {
+                    primary.sql("create table passing_" + round + "_" + segment + " ()");
+                    primary.sql("select pg_switch_wal()");
+                }
+                Checks.switchOver(primary, next);
+                assertThat(cluster.awaitPrimary()).as(next::describe).isSameAs(next);
+                var former = primary;
+                primary = next;
+                next = former;
+                next.awaitStreaming(LIMIT);
             }
-            primary.sql("checkpoint");
-            assertThat(primary.logSince(mark)).containsPattern("invalidating .*slot \"pg_replica_" + node);
-            primary.awaitLog("makes slot \"pg_replica_" + node + "\" anew", mark, Cluster.PRIMARY_LIMIT);
         }
     }
 

@@ -24,8 +24,8 @@ public final class SlotsOfNodes {
         boolean decodes = turn.observed.isPrimary() && turn.server.failoverSlots() > 0
                 && turn.cluster.required().isPresent();
         long interval = turn.settings.electionTimeoutMillis() * (decodes ? 1L : 10L);
-        // Since PostgreSQL 18 nobody streams from a lost slot, and commits may be waiting for its node.
-        boolean due = turn.now - turn.slots.atMillis() >= interval || turn.observed.isPrimary() && turn.slotWasLost();
+        long age = turn.now - turn.slots.atMillis();
+        boolean due = age >= interval || age >= turn.settings.heartbeatMillis() && nodeWaitsForItsSlot(turn);
         if (!due && !turn.factsChanged()) return;
         var slots = new ArrayList<Slot>();
         int majority = turn.raft.configuration().majority();
@@ -43,6 +43,22 @@ public final class SlotsOfNodes {
         turn.slots = new KeptSlots(turn.observed.phase(), List.copyOf(names), turn.now, turn.slots.lacks(),
                 turn.slots.logical());
         turn.act(new Action.EnsureSlots(List.copyOf(slots), majority));
+    }
+
+    /**
+     * Since PostgreSQL 18 nobody streams from a lost slot, and commits may be waiting for its node. One request is not
+     * enough, since the checkpointer may still hold the slot. The slot of a node that is away would only keep WAL.
+     */
+    private static boolean nodeWaitsForItsSlot(Turn turn) {
+        if (turn.slots.phase() != Observation.Phase.PRIMARY) return false;
+        for (var listed : turn.settings.listed()) {
+            var peer = turn.peer(listed.node());
+            if (!peer.isFresh(turn.now, turn.settings.electionTimeoutMillis())
+                    || peer.status().orElseThrow().streaming()) continue;
+            var slot = Names.slot(listed.node());
+            if (turn.slots.names().contains(slot) && !turn.observed.slots().contains(slot)) return true;
+        }
+        return false;
     }
 
     /** They are asked for again when a fact changes. */

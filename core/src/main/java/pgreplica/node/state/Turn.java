@@ -147,11 +147,6 @@ public final class Turn {
         return observed != before.observed();
     }
 
-    /** Whether this step has seen that a physical slot is gone, or keeps no WAL any more. */
-    public boolean slotWasLost() {
-        return observedAnew() && !observed.slots().containsAll(before.observed().slots());
-    }
-
     /** Whether a promotion had been asked for before this step, and was not seen yet. */
     public boolean wasPromoting() {
         return before.operation().isPromotion();
