@@ -54,7 +54,8 @@ public final class SlotsOfNodes {
         for (var listed : turn.settings.listed()) {
             var peer = turn.peer(listed.node());
             if (!peer.isFresh(turn.now, turn.settings.electionTimeoutMillis())
-                    || peer.status().orElseThrow().streaming()) continue;
+                    || peer.status().orElseThrow().streaming())
+                continue;
             var slot = Names.slot(listed.node());
             if (turn.slots.names().contains(slot) && !turn.observed.slots().contains(slot)) return true;
         }
