@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
@@ -65,7 +66,7 @@ class SlotsTest {
         requestsInThreeTimeouts();
         cluster.kill("n2");
         // The next routine request is then at least seven timeouts away.
-        while (requestsInThreeTimeouts() == 0) cluster.run(5);
+        assertThat(IntStream.range(0, 4).anyMatch(_ -> requestsInThreeTimeouts() > 0)).as("a routine request").isTrue();
         cluster.member("n1").slots = List.of("pg_replica_n3");
         assertThat(requestsInThreeTimeouts()).isZero();
     }

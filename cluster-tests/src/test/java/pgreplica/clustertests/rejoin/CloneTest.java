@@ -121,6 +121,7 @@ class CloneTest {
                 next = former;
                 next.awaitStreaming(LIMIT);
             }
+            assertThat(primary.log()).containsPattern("invalidating .*slot \"pg_replica_" + next);
         }
     }
 

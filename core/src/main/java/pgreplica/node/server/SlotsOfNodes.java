@@ -52,11 +52,10 @@ public final class SlotsOfNodes {
     private static boolean nodeWaitsForItsSlot(Turn turn) {
         if (turn.slots.phase() != Observation.Phase.PRIMARY) return false;
         for (var listed : turn.settings.listed()) {
-            var peer = turn.peer(listed.node());
-            if (!peer.isFresh(turn.now, turn.settings.electionTimeoutMillis())
-                    || peer.status().orElseThrow().streaming())
-                continue;
-            var slot = Names.slot(listed.node());
+            var node = listed.node();
+            boolean streams = turn.peer(node).status().map(NodeStatus::streaming).orElse(false);
+            if (streams || node.equals(turn.self()) || !Membership.answers(turn, node)) continue;
+            var slot = Names.slot(node);
             if (turn.slots.names().contains(slot) && !turn.observed.slots().contains(slot)) return true;
         }
         return false;
