@@ -6,7 +6,7 @@
 
   <groupId>pgreplica</groupId>
   <artifactId>parent</artifactId>
-  <version>2.0.0</version>
+  <version>2.1.0</version>
   <packaging>pom</packaging>
   <name>pg_replica</name>
 

@@ -7,7 +7,7 @@
   <parent>
     <groupId>pgreplica</groupId>
     <artifactId>parent</artifactId>
-    <version>2.0.0</version>
+    <version>2.1.0</version>
   </parent>
 
   <artifactId>simulator</artifactId>

@@ -156,9 +156,9 @@ on_arm64() {
 
 # The former releases: the variable that names the build for the tests of upgrades, and the commit. The release tests
 # build only the last one, and the last that is too old for a rolling upgrade. ./dev prove builds all.
-RELEASES_OF_RELEASE_TESTS=(PGREPLICA_1_7_0=b56abcd2 "PGREPLICA_FORMER=$FORMER_RELEASE")
+RELEASES_OF_RELEASE_TESTS=(PGREPLICA_1_8_0=24a7aa4e "PGREPLICA_FORMER=$FORMER_RELEASE")
 RELEASES=(PGREPLICA_1_0_0=af30305 PGREPLICA_1_1_0=2a5edf5 PGREPLICA_1_2_0=4329bba7 PGREPLICA_1_3_0=821b0d8f
-    PGREPLICA_1_4_0=e158fcf9 PGREPLICA_1_5_0=f6e07a5d PGREPLICA_1_6_0=d2ae249b PGREPLICA_1_8_0=24a7aa4e
+    PGREPLICA_1_4_0=e158fcf9 PGREPLICA_1_5_0=f6e07a5d PGREPLICA_1_6_0=d2ae249b PGREPLICA_1_7_0=b56abcd2
     "${RELEASES_OF_RELEASE_TESTS[@]}")
 
 name_former_releases() {

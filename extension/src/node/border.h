@@ -17,7 +17,7 @@
 #include "state/published_tables.h"
 
 /* The same as in pg_replica.control and META.json. */
-#define PGR_VERSION "2.0.0"
+#define PGR_VERSION "2.1.0"
 
 /* The texts of SetLease, Restart, Reply and Log are cut to this size. */
 #define PGR_ACTION_TEXT_SIZE 2048

@@ -1,4 +1,4 @@
--- The schema of pg_replica 2.0.0. CREATE EXTENSION runs only this script; the update scripts lead to the same objects.
+-- The schema of pg_replica 2.1.0. CREATE EXTENSION runs only this script; the update scripts lead to the same objects.
 \echo Use "CREATE EXTENSION pg_replica" to load this file. \quit
 
 -- The owner of the database can put operators and functions into the extension's schema, and a superuser runs this.
