@@ -25,7 +25,6 @@
 #include "node/worker.h"
 #include "peers/addresses.h"
 #include "peers/auth.h"
-#include "remote/clear_nodes.h"
 #include "remote/other_cluster.h"
 #include "receiver/failover_slots.h"
 #include "receiver/gate.h"
@@ -115,17 +114,6 @@ force_settings(TimeLineID limit_reached_on)
 	pgr_settings_force(needs, n_needs);
 }
 
-/* Before anything is written, so that the former release can start here again. */
-static void
-refuse_beside_clear_nodes(void)
-{
-	const char *obstacle = pgr_clear_nodes_obstacle();
-
-	if (obstacle != NULL)
-		ereport(FATAL, (errmsg("pg_replica cannot start beside this cluster: %s", obstacle),
-						errhint("Restart no other node before that. Then start this one again.")));
-}
-
 /*
  * In the postmaster, before shared memory and any other process exist.
  *
@@ -151,7 +139,7 @@ _PG_init(void)
 	if (IsUnderPostmaster || !IsPostmasterEnvironment || IsBinaryUpgrade)
 		return;
 
-	pgr_trial_begin(pgr_clear_nodes_obstacle);
+	pgr_trial_begin();
 	pgr_start_data_look();
 	pgr_configuration_load();
 	if (!pgr_config.configured)
@@ -163,7 +151,6 @@ _PG_init(void)
 	}
 
 	pgr_addresses_init();
-	refuse_beside_clear_nodes();
 
 	/* The workers of a copy would use the node's state directory, ports and commands. */
 	pgr_process_wants_no_workers = pgr_config.original != NULL;

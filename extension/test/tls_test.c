@@ -204,9 +204,9 @@ static void
 test_clear_node_is_refused(void)
 {
 	meet(present, clear);
-	CHECK(!is_established(&dialler) && !say(PLANTED) && strstr(dialler.complaint, "encrypt first") != NULL);
+	CHECK(!is_established(&dialler) && !say(PLANTED) && strstr(dialler.complaint, "pg_replica there") != NULL);
 	meet(clear, present);
-	CHECK(!is_established(&listener) && strstr(listener.complaint, "encrypt first") != NULL);
+	CHECK(!is_established(&listener) && strstr(listener.complaint, "pg_replica there") != NULL);
 }
 
 /* A dialler ends a connection on which the listener speaks, and a session ticket would be such a word. */

@@ -21,7 +21,6 @@
 #include "base/text.h"
 #include "fence/fence.h"
 #include "fence/opening.h"
-#include "remote/clear_nodes.h"
 #include "state/facts.h"
 #include "state/published_tables.h"
 #include "state/shared_memory.h"
@@ -256,10 +255,7 @@ pgr_logical_slots_tend(void)
 	if (standby && XLogRecPtrIsInvalid(GetXLogReplayRecPtr(NULL)))
 		return;
 	if (known == NULL && (known = pgr_file_read(LIST_PATH, PGR_PUBLISHED_SIZE, NULL)) == NULL)
-	{
 		known = strdup("");
-		remember(pgr_clear_nodes_slots);
-	}
 	if (!*pgr_slots_are_settled && pg_atomic_read_u64(&HEARD->at_ms) != 0)
 	{
 		list = pgr_facts_published(PGR_PUBLISHED_SLOTS);

@@ -25,14 +25,11 @@
  */
 #include "postgres.h"
 
-#include <sys/socket.h>
-
 #include "base/bytes.h"
 #include "peers/internal.h"
 
 #define MAGIC_HELLO 0x50475231	   /* "PGR1" */
 #define MAGIC_CHALLENGE 0x50475232 /* "PGR2" */
-#define VERSION_CLEAR 1
 
 PgrNetVersions pgr_handshake_versions = {.oldest = 2, .newest = 2};
 uint8 pgr_handshake_note = PGR_NOTE_NONE;
@@ -74,44 +71,21 @@ typedef enum Verdict
 	VERDICT_OTHER_LIST
 } Verdict;
 
-static bool
-write_hello(uint8 *hello, int node)
+bool
+pgr_handshake_begin(PgrConnection *c)
 {
+	uint8 *hello = c->transcript;
+
+	c->state = PGR_CONNECTION_GREETED;
 	memset(hello, 0, PGR_NET_HELLO_SIZE);
 	pgr_store_u32(hello, MAGIC_HELLO);
 	pgr_store_u16(hello + HELLO_NEWEST, pgr_handshake_versions.newest);
 	pgr_store_u16(hello + HELLO_OLDEST, pgr_handshake_versions.oldest);
 	strlcpy((char *) hello + HELLO_FROM, pgr_config.nodes[pgr_config.self].name, PGR_NAME_SIZE);
-	strlcpy((char *) hello + HELLO_TO, pgr_config.nodes[node].name, PGR_NAME_SIZE);
+	strlcpy((char *) hello + HELLO_TO, pgr_config.nodes[c->node].name, PGR_NAME_SIZE);
 	pgr_store_u32(hello + HELLO_LIST, pgr_handshake_list);
 	pgr_store_u64(hello + HELLO_START, (uint64) pgr_connections_start_number);
-	return pg_strong_random(hello + HELLO_NONCE, PGR_NONCE_SIZE);
-}
-
-bool
-pgr_handshake_begin(PgrConnection *c)
-{
-	c->state = PGR_CONNECTION_GREETED;
-	return write_hello(c->transcript, c->node) && pgr_buffer_queue(c, c->transcript, PGR_NET_HELLO_SIZE);
-}
-
-/* Version 1 is offered, too.  Otherwise a clear node would log that it needs the new release, and be restarted next. */
-PgrGreeting
-pgr_handshake_greet(int fd, int node)
-{
-	uint8 hello[PGR_NET_HELLO_SIZE];
-	uint8 challenge[PGR_NET_CHALLENGE_SIZE];
-
-	if (!write_hello(hello, node))
-		return PGR_GREETING_NONE;
-	pgr_store_u16(hello + HELLO_OLDEST, VERSION_CLEAR);
-	if (send(fd, hello, sizeof(hello), MSG_NOSIGNAL) != sizeof(hello) ||
-		recv(fd, challenge, sizeof(challenge), MSG_WAITALL) != sizeof(challenge) ||
-		pgr_load_u32(challenge) != MAGIC_CHALLENGE || challenge[CHALLENGE_VERDICT] != VERDICT_WELCOME)
-		return PGR_GREETING_NONE;
-	if (pgr_load_u16(challenge + CHALLENGE_VERSION) == VERSION_CLEAR)
-		return PGR_GREETING_CLEAR;
-	return challenge[CHALLENGE_NOTE] == 0 ? PGR_GREETING_FORMER : PGR_GREETING_PRESENT;
+	return pg_strong_random(hello + HELLO_NONCE, PGR_NONCE_SIZE) && pgr_buffer_queue(c, hello, PGR_NET_HELLO_SIZE);
 }
 
 const char *
@@ -155,9 +129,6 @@ other_version(PgrConnection *c, uint16 theirs)
 	static char text[256];
 
 	c->version = PGR_NET_NO_VERSION;
-	if (theirs == VERSION_CLEAR)
-		return "it runs without encryption; encrypt first, with pg_replica.raft_tls = on there (see \"Encrypt first\" "
-			   "in upgrades.md)";
 	snprintf(text, sizeof(text),
 			 "it speaks version %u of the protocol of pg_replica, this node %u to %u; install a newer release of "
 			 "pg_replica %s",

@@ -43,16 +43,8 @@ typedef struct PgrNetVersions
 
 #define PGR_NET_NO_VERSION (-1) /* none that both speak */
 
-/* A byte of the challenge, with which found() tells join() its mode (install/reception.c).  Up to 1.8.0 it is 0. */
+/* A byte of the challenge, with which found() tells join() its mode (install/reception.c). */
 #define PGR_NOTE_NONE 1
-
-typedef enum PgrGreeting
-{
-	PGR_GREETING_NONE,	 /* no node of this cluster answers */
-	PGR_GREETING_CLEAR,	 /* release 1.8.0 or earlier, without TLS */
-	PGR_GREETING_FORMER, /* the same with TLS */
-	PGR_GREETING_PRESENT
-} PgrGreeting;
 
 typedef struct PgrConnection
 {
@@ -143,9 +135,6 @@ extern bool pgr_handshake_begin(PgrConnection *c);
 
 /* False: "problem" says why the connection must be closed. */
 extern bool pgr_handshake_advance(PgrConnection *c, const char **problem);
-
-/* Asks a node for its challenge on a socket that blocks, and proves nothing. */
-extern PgrGreeting pgr_handshake_greet(int fd, int node);
 
 /* As the node that has called us names itself. */
 extern const char *pgr_handshake_name(const PgrConnection *c);

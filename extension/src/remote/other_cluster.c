@@ -277,7 +277,11 @@ ensure_slot(PgrQuery *query)
 	return pgr_query_ask(query, sql, NULL, NULL);
 }
 
-/* No logical slot is copied between sites, so all have the sign of those that are not. */
+/* No logical slot is copied between sites, so all have the sign of those that are not (assistant/logical_slots.h). */
+#define LOGICAL_SLOTS_SQL                                                                     \
+	"select coalesce(string_agg('-' || slot_name || ' ', ''), '') from pg_replication_slots " \
+	"where (slot_type = 'logical' or two_phase) and not temporary and slot_name !~ '^pg_[0-9]+_sync_[0-9]+_[0-9]'"
+
 static void
 take_slots(char *const *values, void *argument)
 {
@@ -408,7 +412,7 @@ look(PgrQuery *query, PgrOtherCluster *seen)
 	patience_ends_ms = pgr_now_ms() + ANSWER_WITHIN_MS;
 	if ((pgr_other_is_followed() && !ensure_slot(query)) || !pgr_query_ask(query, facts_sql, take_facts, seen))
 		return false;
-	if (pgr_other_is_followed() && !pgr_witness && !pgr_query_ask(query, PGR_LOGICAL_SLOTS_SQL("-"), take_slots, NULL))
+	if (pgr_other_is_followed() && !pgr_witness && !pgr_query_ask(query, LOGICAL_SLOTS_SQL, take_slots, NULL))
 		return seen->reached = false;
 	if (here.timeline == 0 || here.system_identifier != seen->system_identifier)
 		seen->checkpointed = false;

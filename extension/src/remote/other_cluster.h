@@ -82,11 +82,6 @@ extern int pgr_other_line(TimeLineID line[PGR_OTHER_STEPS]);
 /* For the node worker: whether this node's own cluster has a primary. */
 extern void pgr_other_note_own_primary(bool exists);
 
-/* Asks another server for its list of logical slots, each with this sign (assistant/logical_slots.h). */
-#define PGR_LOGICAL_SLOTS_SQL(sign)                                                                  \
-	"select coalesce(string_agg('" sign "' || slot_name || ' ', ''), '') from pg_replication_slots " \
-	"where (slot_type = 'logical' or two_phase) and not temporary and slot_name !~ '^pg_[0-9]+_sync_[0-9]+_[0-9]'"
-
 /* Whether this server follows it, and so needs a slot there. */
 extern void pgr_other_follow(bool follows);
 extern bool pgr_other_is_followed(void);

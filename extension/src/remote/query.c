@@ -91,11 +91,10 @@ refused(PgrQuery *query, const char *message, PgrHeard heard)
 	int length;
 
 	query->outcome = pgr_outcome_of_login(message, heard);
-	query->is_unprotected = lacks_protection(message);
-	if (query->is_unprotected)
+	if (lacks_protection(message))
 		return pgr_fail(query->problem, sizeof(query->problem),
-						"offers no TLS with channel binding; encrypt first (see \"Encrypt first\" in upgrades.md), or "
-						"choose an sslmode in pg_replica.conninfo_options: %s",
+						"offers no TLS with channel binding; set ssl = on there, or choose an sslmode in "
+						"pg_replica.conninfo_options: %s",
 						message);
 	if (text == NULL)
 	{
@@ -274,7 +273,6 @@ pgr_query_connect(PgrQuery *query, const char *conninfo)
 
 	query->connection = NULL;
 	query->outcome = PGR_OUTCOME_UNKNOWN;
-	query->is_unprotected = false;
 	query->sqlstate[0] = query->problem[0] = query->hung[0] = '\0';
 	strlcpy(language, setlocale(LC_MESSAGES, NULL), sizeof(language));
 	(void) setlocale(LC_MESSAGES, "C");

@@ -29,7 +29,6 @@ typedef struct PgrQuery
 	bool other_site;				  /* the server is of the cluster that pg_replica.other_cluster names */
 	PgrOutcome outcome;				  /* of the login, or of the last question that failed */
 	bool follows;					  /* the server has refused the login because its cluster follows another one */
-	bool is_unprotected;			  /* the login has failed for lack of TLS or channel binding */
 	char refuser[64];				  /* the ID of that cluster; empty if it has not said */
 	char sqlstate[6];				  /* of a failure; empty if the server did not say one */
 	char problem[512];				  /* the same, to be read behind the node's name, with what to do about it */

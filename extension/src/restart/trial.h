@@ -38,7 +38,7 @@ extern bool pgr_trial_setting(const char *name, char *out, size_t size);
 
 /* ---- trial_checks.c: in _PG_init of "postgres -C" ---- */
 
-/* If this process is a trial, it examines the settings when all libraries are loaded, and asks "obstacle". */
-extern void pgr_trial_begin(const char *(*obstacle)(void) );
+/* If this process is a trial, it examines the settings when all libraries are loaded. */
+extern void pgr_trial_begin(void);
 
 #endif /* PGR_TRIAL_H */

@@ -39,7 +39,6 @@
 static bool uses_ssl;
 static char *stand_in;
 static const char *last_verdict = ""; /* if no check finds anything worse */
-static const char *(*obstacle_of_others)(void);
 
 static void
 conclude(int status, const char *verdict)
@@ -309,14 +308,10 @@ static void
 check_at_exit(int code, Datum argument)
 {
 	const PgrNode *self;
-	const char *obstacle;
 
 	if (code != 0)
 		return;
 	check_node();
-	/* set() tries files, and is one way to remove this obstacle. */
-	if (!is_trial_of_files() && (obstacle = obstacle_of_others()) != NULL)
-		conclude(LOSES_VOTE, obstacle);
 	self = &pgr_config.nodes[pgr_config.self];
 	/* A server that has called join() is no node yet. */
 	if (running("pg_replica.nodes") != NULL)
@@ -336,7 +331,7 @@ check_at_exit(int code, Datum argument)
 }
 
 void
-pgr_trial_begin(const char *(*obstacle)(void) )
+pgr_trial_begin(void)
 {
 	const char *data = running("data_directory");
 
@@ -345,7 +340,6 @@ pgr_trial_begin(const char *(*obstacle)(void) )
 	/* Relative paths begin in the real data directory.  No exit may remove the postmaster.pid that is there. */
 	on_exit_reset();
 	stand_in = pstrdup(DataDir);
-	obstacle_of_others = obstacle;
 	SetDataDir(data);
 	ChangeToDataDir();
 	/* Postgres would load the key next, and might ask a person for its passphrase. */

@@ -57,7 +57,7 @@ class GoldenTest {
         assertThat(golden.decoded(golden.kept(release))).isEqualTo(golden.meaning());
     }
 
-    /** Release 1.8.0 reads what this one writes. Messages and the log name the newest format, whatever they hold. */
+    /** Release 2.0.0 reads what this one writes. Messages and the log name the newest format, whatever they hold. */
     @ParameterizedTest
     @MethodSource("current")
     void isWrittenAsItWasButForItsFormat(String release, Golden golden) throws IOException {

@@ -3,7 +3,7 @@ package pgreplica.base;
 /** Which releases of pg_replica may be in one cluster with this one. */
 public final class Releases {
     /** The oldest release whose nodes this one works with. */
-    public static final String OLDEST_PEER = "1.8.0";
+    public static final String OLDEST_PEER = "2.0.0";
 
     private Releases() {}
 

@@ -26,7 +26,7 @@ import pgreplica.node.state.Turn;
 import pgreplica.raft.Message;
 
 /**
- * A node works with releases from 1.8.0 on, and refuses older ones. Guards P11. All nodes here run today's code, so
+ * A node works with releases from 2.0.0 on, and refuses older ones. Guards P11. All nodes here run today's code, so
  * only those with a new release are looked at; {@code RefusedReleaseTest} has a real older majority.
  */
 class RollingUpgradeTest {
@@ -60,7 +60,7 @@ class RollingUpgradeTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"1.8.0", "1.8.1", "1.10.0", "2.0.0", "10.0.0"})
+    @ValueSource(strings = {"2.0.0", "2.0.1", "2.1.0", "2.10.0", "10.0.0"})
     void aNodeOfTheOldestReleaseOrALaterOneStreams(String release) {
         runs(release, "n3");
         assertThat(cluster.member("n3").upstream).contains(N1);
@@ -69,7 +69,7 @@ class RollingUpgradeTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"1.0.0", "1.3.0", "1.7.0", "1.7.12"})
+    @ValueSource(strings = {"1.0.0", "1.3.0", "1.8.0", "1.10.12"})
     void anOlderNodeIsRefusedOnceAndTheOthersGoOn(String release) {
         runs(release, "n3");
         cluster.done.clear();
@@ -78,7 +78,7 @@ class RollingUpgradeTest {
         assertThat(cluster.last("n1", Action.Send.class, sent -> sent.to().equals(N3))).isEmpty();
         assertThat(cluster.member("n3").upstream).isEmpty();
 
-        String refusal = "n3 runs pg_replica " + release + ", and n1 refuses releases before 1.8.0";
+        String refusal = "n3 runs pg_replica " + release + ", and n1 refuses releases before 2.0.0";
         assertThat(cluster.log).filteredOn(line -> line.contains(refusal)).hasSize(1);
         assertThat(shown("n1", "n3", "state")).isEqualTo("unreachable");
         assertThat(shown("n1", "n3", "version")).isEqualTo(release);
@@ -89,7 +89,7 @@ class RollingUpgradeTest {
 
     @Test
     void anOlderNodeCannotRaiseTheTerm() {
-        runs("1.7.0", "n3");
+        runs("1.8.0", "n3");
         var leader = cluster.member("n1").state.raft();
         var append = new Message.AppendRequest(leader.term().next(), leader.lastPosition(), List.of(), 0, 1, 800);
         cluster.give("n1", new Event.MessageReceived(N3, new Envelope(at("n1").clusterId(),
@@ -100,7 +100,7 @@ class RollingUpgradeTest {
     @Test
     void anOlderWitnessMakesNoMajority() {
         cluster.inside("n3", turn -> turn.settings = SmallCluster.asWitness(turn.settings));
-        runs("1.7.0", "n3");
+        runs("1.8.0", "n3");
         cluster.kill("n2");
         cluster.run(4000);
         assertThat(cluster.open()).isEmpty();
@@ -108,7 +108,7 @@ class RollingUpgradeTest {
 
     @Test
     void aNodeThatIsUpgradedIsToldWhatItHasMissed() {
-        runs("1.7.0", "n3");
+        runs("1.8.0", "n3");
         var commits = new PeerMessage.CommitsEnd(cluster.member("n1").timeline, cluster.member("n1").end);
         cluster.inside("n2", turn -> LastCommit.heard(turn, commits));
         runs("2.0.0", "n3");
@@ -124,8 +124,8 @@ class RollingUpgradeTest {
         cluster = new SmallCluster(4, node -> node.equals(n4) ? 4 : 3, SyncWish.OFF);
         cluster.member("n4").up = false;
         cluster.run(8000);
-        runs("1.7.0", "n4");
-        assertThat(shown("n1", "n4", "reason")).contains("n4 runs pg_replica 1.7.0");
+        runs("1.8.0", "n4");
+        assertThat(shown("n1", "n4", "reason")).contains("n4 runs pg_replica 1.8.0");
         assertThat(Membership.isMember(at("n1"), n4)).isFalse();
         assertThat(cluster.member("n4").pristine).isTrue();
     }
@@ -133,14 +133,14 @@ class RollingUpgradeTest {
     @Test
     void noClusterIsFoundedWithAnOlderNode() {
         cluster = new SmallCluster(3);
-        runs("1.7.0", "n3");
-        assertThat(cluster.member("n1").state.server().hold()).contains("founding waits", "n3 runs pg_replica 1.7.0");
+        runs("1.8.0", "n3");
+        assertThat(cluster.member("n1").state.server().hold()).contains("founding waits", "n3 runs pg_replica 1.8.0");
     }
 
     /** The older nodes may have a primary, also if this one only hears them. */
     @Test
     void aNodeAmongOlderOnesDoesNotGoOnAlone() {
-        runs("1.7.0", "n1", "n2");
+        runs("1.8.0", "n1", "n2");
         cluster.run(6000);
         for (var node : List.of("n1", "n2")) cluster.give("n3", new Event.PeerLost(new NodeId(node), 0));
         assertThat(answer("n3", request(7, "force_new_cluster", "carry_out")).text()).contains("n1 answers");
@@ -148,13 +148,13 @@ class RollingUpgradeTest {
 
     @Test
     void aNewServerAmongOlderOnesAdoptsNoData() {
-        runs("1.7.0", "n1", "n2");
+        runs("1.8.0", "n1", "n2");
         cluster.member("n3").flags = AdoptionTest.RESTORED;
         cluster.member("n3").identity = DataIdentity.NONE;
         cluster.forget("n3");
         cluster.run(6000);
         var adopt = new Event.Requested(7, new Request.Adopt(Optional.empty(), new Timeline(2)));
-        assertThat(answer("n3", adopt).text()).contains("n1 runs pg_replica 1.7.0");
+        assertThat(answer("n3", adopt).text()).contains("n1 runs pg_replica 1.8.0");
     }
 
     /** An operator has restarted both standbys with this release, as in a rolling upgrade. */
@@ -165,7 +165,7 @@ class RollingUpgradeTest {
             cluster.kill(node);
         }
         cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + 1000);
-        cluster.install("n1", "1.7.0");
+        cluster.install("n1", "1.8.0");
         runs("2.0.0", "n2", "n3");
         cluster.run(10_000);
         assertThat(cluster.open()).isEmpty();

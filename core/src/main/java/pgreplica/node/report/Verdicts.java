@@ -106,8 +106,7 @@ final class Verdicts {
                     "No node here is promoted until you call pg_replica.promote_cluster().",
                     "Commits that have not reached this site can be lost.", Texts.list(advice, " "));
         }
-        String unknown = turn.self() + " cannot tell, because " + primary.get() + " has sent no verdict. "
-                + "Release 1.8.0 sends none.";
+        String unknown = turn.self() + " cannot tell, because " + primary.get() + " has sent no verdict yet.";
         return new Verdict.Words(primary.get() + " is the primary" + but,
                 turn.raft.isLeader() ? redundancy.outlook() : unknown,
                 turn.cluster.sync().waits() ? "Commits are synchronous, so a failover loses none that was acknowledged."
