@@ -17,7 +17,6 @@
 #include "postmaster/bgwriter.h"
 #include "replication/slot.h"
 
-#include "assistant/archive_frontier.h"
 #include "assistant/assistant.h"
 #include "assistant/wal_room.h"
 #include "base/clock.h"
@@ -290,17 +289,17 @@ enforce_limit(const PgrDiskSpace *disk)
 	if (over.kept <= over.limit || pgr_now_ms() < next_ms ||
 		(standby && over.segment >= GetRedoRecPtr() / wal_segment_size))
 		return;
+	/* Of the WAL that the archive lacks, only a standby's spare copies can go. */
+	if (over.slot[0] == '\0' && (!standby || over.segment == pgr_archive_status_first(PGR_READY, NULL)))
+		return;
 	next_ms = pgr_now_ms() + GIVE_UP_EVERY_MS;
 	ereport(LOG, (errmsg("pg_replica gives up " UINT64_FORMAT " MB of WAL that this server keeps for %s: %s",
 						 over.kept / MEGABYTE, keeper_words(over),
 						 over.is_node ? "its node is cloned, unless it can catch up from the archive"
 									  : "the disk of pg_wal has no more room for it")));
 	waits = over.is_node && over.connected && !standby;
-	if (over.slot[0] == '\0')
-		pgr_frontier_give_up();
 	/* A standby would make the slot anew where it was, if the WAL were still there. */
-	if (((over.slot[0] != '\0' || (standby && !limit_is_set())) &&
-		 !pgr_slots_invalidate(over.segment, problem, sizeof(problem))) ||
+	if (!pgr_slots_invalidate(over.segment, problem, sizeof(problem)) ||
 		(standby && !pgr_guarded(remove_old_wal, NULL, problem, sizeof(problem))) ||
 		!pgr_guarded(remove_wal, &waits, problem, sizeof(problem)))
 		ereport(LOG, (errmsg("pg_replica could not remove that WAL: %s", problem)));

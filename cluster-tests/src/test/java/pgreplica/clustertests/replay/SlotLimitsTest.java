@@ -7,8 +7,6 @@ import static pgreplica.clustertests.support.Guarantee.P4;
 import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
-import java.util.List;
-import java.util.Map;
 import java.util.function.BooleanSupplier;
 
 import org.junit.jupiter.api.BeforeEach;
@@ -17,20 +15,18 @@ import org.junit.jupiter.api.Test;
 
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
-import pgreplica.clustertests.support.Quorums;
 import pgreplica.clustertests.support.SmallDisk;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
 
-/** With default settings, a user's slot and the archive keep their WAL while the disk has room, and no longer. */
+/** With default settings, a user's slot keeps its WAL while the disk has room, and no longer. */
 @Tag("cluster")
 class SlotLimitsTest {
     private static final int DISK_MEGABYTES = 480;
     private static final int HALF = DISK_MEGABYTES / 2;
     private static final String GIVES_UP = "of WAL that this server keeps for slot \"%s\": ";
-    private static final String GIVES_UP_ARCHIVE = "of WAL that this server keeps for the archive: ";
 
     @BeforeEach
     void needsRoot() {
@@ -84,58 +80,6 @@ class SlotLimitsTest {
             absent.start();
             cluster.awaitWhole();
         }
-    }
-
-    @Test
-    @Guards({P4, P10})
-    void aBrokenArchiveIsReportedAndThenGivenUpFirstOnAStandby() throws IOException {
-        try (var cluster = Cluster.of(2).set("archive_mode", "on").set("archive_command", "true")
-                .set("max_wal_size", "64MB").set("min_wal_size", "32MB").create();
-                var _ = SmallDisk.atWal(cluster.nodes().getFirst(), DISK_MEGABYTES);
-                var disk = SmallDisk.atWal(cluster.nodes().getLast(), DISK_MEGABYTES)) {
-            cluster.startAll();
-            var primary = cluster.awaitWhole().awaitPrimary();
-            cluster.prepareLedger();
-            var standby = disk.node();
-            var slot = "pg_replica_" + standby;
-            Quorums.reconfigure(cluster, Map.of("archive_command", "false"));
-            writeUntil(primary, standby, () -> kept(standby, slot) > HALF);
-            writeUntil(primary, standby, () -> List.of(primary, standby).stream()
-                    .allMatch(node -> diskProblem(node).contains("for the archive, and are given up at")));
-            writeUntil(primary, standby, () -> standby.log().contains(GIVES_UP_ARCHIVE));
-            assertThat(primary.log()).doesNotContain(GIVES_UP_ARCHIVE);
-            writeUntil(primary, standby, () -> primary.log().contains(GIVES_UP_ARCHIVE));
-            awaitGap(primary);
-            Await.condition("there is room again", LIMIT, () -> diskProblem(primary).isEmpty(), primary::describe);
-            assertThat(primary.log() + standby.log()).doesNotContain("PANIC");
-
-            Checks.switchOver(primary, standby);
-            cluster.awaitPrimaryOtherThan(primary);
-            awaitGap(standby);
-        }
-    }
-
-    @Test
-    @Guards(P4)
-    @Tag("turn")
-    void aStandbyThatGaveUpItsOwnArchiveAsksForABackupAsThePrimary() throws IOException {
-        try (var cluster = Cluster.of(2).set("archive_mode", "always").set("archive_command", "false")
-                .set("max_wal_size", "32MB").set("min_wal_size", "32MB").create();
-                var disk = SmallDisk.atWal(cluster.nodes().getLast(), HALF)) {
-            cluster.startAll();
-            var primary = cluster.awaitWhole().awaitPrimary();
-            cluster.prepareLedger();
-            var standby = disk.node();
-            writeUntil(primary, standby, () -> standby.log().contains(GIVES_UP_ARCHIVE));
-            Checks.switchOver(primary, standby);
-            awaitGap(cluster.awaitPrimaryOtherThan(primary));
-        }
-    }
-
-    private static void awaitGap(Node primary) {
-        Await.condition("check() asks for a backup", LIMIT, () -> primary
-                .sql("select ok from pg_replica.check() where setting = 'archive gap'").single().equals("f"),
-                primary::describe);
     }
 
     /** Writes at most twice what the disk holds, in steps that the standby keeps up with. */
