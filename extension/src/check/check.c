@@ -67,7 +67,8 @@ static const struct
 	{PGR_FINDING_UPSTREAM, "pg_replica.replication_user",
 	 "If that node is down, start it. If it refuses the login, check the replication user's password, its rights and "
 	 "pg_hba.conf there: see \"A standby cannot connect\" in troubleshooting.md."},
-	{PGR_FINDING_VERSION, "protocol", "Install the same release of pg_replica on all nodes, one after the other."},
+	{PGR_FINDING_VERSION, "protocol",
+	 "Stop all nodes that run the older release of pg_replica, and start them with the newer one."},
 	{PGR_FINDING_TWIN, "copy of a node",
 	 "Stop the copy. If it is to replace the node, stop both, and start it after ten seconds."},
 	{PGR_FINDING_IS_TWIN, "pg_replica.node_name",
