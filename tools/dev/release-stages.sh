@@ -13,8 +13,7 @@ tests_that_need() {
 # What every site does with the image and the chart. ./dev prove plays all stories.
 COMPOSE_STORIES=(founds_with_one_password runs_on_three_hosts)
 KUBERNETES_STORIES=(serves_an_application follows_a_switchover survives_a_lost_host is_backed_up_and_restored
-    renews_its_credentials keeps_its_majority_in_updates upgrades_the_former_chart upgrades_the_former_manuals_release
-    replaces_the_former_manifest)
+    renews_its_credentials keeps_its_majority_in_updates upgrades_the_former_chart replaces_the_former_manifest)
 
 # $@: directories with more tests, each an executable file.
 stages_of_release() {

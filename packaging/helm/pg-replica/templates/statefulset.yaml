@@ -79,10 +79,6 @@ spec:
             {{- if .Values.witness }}
             - {name: PGREPLICA_WITNESS, value: pg_2}
             {{- end }}
-            {{- /* Only the image of release 1.8.0 reads this, for the step "encrypt first" of its upgrade. */}}
-            {{- if .Values.tls.betweenNodes }}
-            - {name: PGREPLICA_ENCRYPT, value: {{ ternary "on" "prepare" .Values.tls.required | quote -}} }
-            {{- end }}
             - {name: PGREPLICA_SECRET, value: /etc/pg_replica/secret}
             - {name: POSTGRES_PASSWORD_FILE, value: /etc/pg_replica/password}
             {{- if .Values.application.enabled }}

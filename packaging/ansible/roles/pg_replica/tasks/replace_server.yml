@@ -23,9 +23,7 @@
 
     - name: Stop if the server has not started
       ansible.builtin.fail:
-        msg: >-
-          {{ __pg_replica_new_start.msg | trim }} The server's log says why. After an upgrade from pg_replica 1.8.0,
-          that can be the step "encrypt first": see "TLS" in ansible.md.
+        msg: "{{ __pg_replica_new_start.msg | trim }} The server's log says why."
       when: __pg_replica_new_start is failed
 
     - name: Stop if a package was not installed

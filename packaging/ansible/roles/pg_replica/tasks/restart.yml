@@ -24,9 +24,9 @@
 - name: Restart the nodes one by one
   when: __pg_replica_may_restart and __pg_replica_needs_restart
   block:
-    - name: Refuse a rolling restart from a release before 1.8.0, which needs all nodes stopped (upgrades.md)
+    - name: Refuse a rolling restart from a release that needs all nodes stopped (upgrades.md)
       community.postgresql.postgresql_query:
-        query: SELECT node, version FROM pg_replica.members() WHERE version ~ '^1[.][0-7][.]'
+        query: SELECT node, version FROM pg_replica.members() WHERE version ~ '^1[.]'
       register: __pg_replica_too_old
       failed_when: __pg_replica_too_old is failed or __pg_replica_too_old.rowcount > 0
       when: __pg_replica_state.state == 'primary'
@@ -37,11 +37,6 @@
         named_args:
           all: "{{ __pg_replica_runs_old_files }}"
         autocommit: true
-      register: __pg_replica_restart
-      # A node takes up to 10 s to notice that the others encrypt.
-      until: "'encrypt first' not in __pg_replica_restart.msg | default('')"
-      retries: 5
-      delay: 3
       changed_when: true
       when: __pg_replica_state.state == 'primary'
 

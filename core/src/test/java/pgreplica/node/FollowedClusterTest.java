@@ -326,7 +326,7 @@ class FollowedClusterTest {
         assertThat(cluster.open()).isPresent();
     }
 
-    /** A node of 1.8.0 passes each call on at once. */
+    /** The leader does not rely on the node that was asked. */
     @Test
     void theLeaderJudgesACallThatWasPassedOnUnchecked() {
         followUntilThePrimaryIsGone();

@@ -14,22 +14,17 @@ import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 
 import pgreplica.clustertests.differential.DifferentialTools;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
 import pgreplica.clustertests.support.Recipe;
-import pgreplica.clustertests.upgrade.EncryptFirstTest;
-import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
-import pgreplica.harness.run.ServerCopy;
 
 /**
  * The last backup and the archive restore every commit of a new primary without the former one, or check() asks for a
@@ -265,42 +260,6 @@ class ArchiveGapTest {
             commitSegments(cluster, other);
             Checks.switchOver(other, first);
             awaitGap(cluster.awaitPrimaryOtherThan(other));
-        }
-    }
-
-    /** That release does not tell how far it has archived. */
-    @ParameterizedTest
-    @ValueSource(booleans = {false, true})
-    @Guards({P4, P11})
-    @Tag("long")
-    void aPrimaryOf180LeavesAGapOnlyIfItCrashes(boolean crashes) throws IOException {
-        var release = FormerReleaseTest.buildNamedBy("PGREPLICA_1_8_0");
-        try (var cluster = Cluster.of(3).configInside().syncMode("quorum").untraced().set("archive_mode", "on")
-                .set("archive_command", "true").create()) {
-            cluster.install(release);
-            cluster.startAll();
-            cluster.awaitWhole().prepareLedger();
-            var former = cluster.awaitPrimary();
-            EncryptFirstTest.encrypt(cluster);
-            cluster.install(ServerCopy.builtFor(former.version()).orElseThrow());
-            for (var standby : cluster.others(former)) {
-                standby.restart();
-                cluster.awaitWhole();
-            }
-            commitSegments(cluster, former);
-            if (crashes) former.kill();
-            else Checks.switchOver(former, cluster.others(former).getFirst());
-            var next = cluster.awaitPrimaryOtherThan(former);
-            if (crashes) {
-                awaitGap(next);
-            } else {
-                var standby = cluster.others(former).getLast();
-                Await.condition("the new primary has told how far the archive is", LIMIT,
-                        () -> !standby.sql("select 1 from pg_replication_slots where slot_name = 'pg_replica_" + standby
-                                + "'").values().isEmpty(),
-                        standby::describe);
-                assertThat(problems(next)).isEmpty();
-            }
         }
     }
 

@@ -13,7 +13,6 @@ import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SharedCluster;
-import pgreplica.clustertests.upgrade.EncryptFirstTest;
 import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
@@ -49,7 +48,6 @@ class FormerTokenTest {
 
             var upgraded = cluster.others(first).getFirst();
             var old = cluster.others(first).getLast();
-            EncryptFirstTest.encrypt(cluster);
             cluster.install(ServerCopy.builtFor(first.version()).orElseThrow());
             upgraded.restart();
             cluster.awaitWhole();

@@ -69,7 +69,6 @@ class AnsibleTest extends OnAnsibleHosts {
         asPostgres(machines.getFirst(), "sed -i /reports/d /etc/postgresql/15/main/pg_hba.conf");
         edit("pg_replica_hba:\n", "pg_replica_hba:\n      - host all reports all scram-sha-256\n");
         offerVersion(2, "");
-        if (former != null) theUpgradeStopsWithoutEncryption();
         addSetting(RAFT_TLS + "\"on\"");
         var output = succeeds(playbook);
 
@@ -111,12 +110,6 @@ class AnsibleTest extends OnAnsibleHosts {
         assertThat(states()).contains("db1 streaming", "db_5 ");
         assertThat(onAll("table precious")).hasSize(5).containsOnly("1");
         assertThat(onAll("show max_connections")).containsOnly("50");
-    }
-
-    private void theUpgradeStopsWithoutEncryption() throws IOException {
-        var before = startTimes();
-        assertThat(fails(playbook)).contains("runs without encryption; encrypt first");
-        assertThat(startTimes()).isEqualTo(before);
     }
 
     /** Commits wait for a standby, in this mode. */

@@ -18,7 +18,7 @@ import pgreplica.clustertests.upgrade.Packages;
 import pgreplica.clustertests.upgrade.TimedWrites;
 import pgreplica.harness.run.Exec;
 
-/** The role upgrades a cluster that the role of release 1.8.0 has created, while a client writes. */
+/** The role upgrades a cluster that the role of the last release has created, while a client writes. */
 @Tag("cluster")
 @Tag("long")
 @Tag("speed")
@@ -26,21 +26,12 @@ import pgreplica.harness.run.Exec;
 class AnsibleUpgradeTest extends OnAnsibleHosts {
     @Test
     @Guards({P3, P11, P12})
-    void fromAnInventoryThatSetNothing() throws IOException {
-        var writes = createWithFormerRole("off");
-        addSetting("pg_replica.raft_tls: \"on\"");
-        upgradeUnder(writes);
-    }
-
-    @Test
-    @Guards({P3, P11, P12})
-    void fromTheInventoryOfTheFormerManual() throws IOException {
+    void fromTheInventoryOfTheManual() throws IOException {
         inventory = printedInventory();
-        edit("  vars:\n", "  vars:\n    pg_replica_sync_mode: quorum\n    pg_replica_encrypt: true\n");
-        upgradeUnder(createWithFormerRole("quorum"));
+        upgradeUnder(createWithFormerRole());
     }
 
-    private TimedWrites createWithFormerRole(String mode) throws IOException {
+    private TimedWrites createWithFormerRole() throws IOException {
         var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
         Exec.run(List.of("cp", "-r", former.resolveSibling("packaging/ansible").toString(),
                 shared.resolve("former-role").toString()));
@@ -51,7 +42,7 @@ class AnsibleUpgradeTest extends OnAnsibleHosts {
             asDistributionsLeaveIt(host);
         }
         succeeds(playbook.replace("packaging/ansible", "/shared/former-role"));
-        assertThat(sql(primary(), "select version, sync_mode from pg_replica.status()")).isEqualTo("1.8.0|" + mode);
+        assertThat(sql(primary(), "select 'pg_replica-' || version from pg_replica.status()")).isNotEqualTo(release);
         sql(primary(), "create role app login password 'app-password'");
         asPostgres(primary(), "createdb -O app app");
         return new TimedWrites(this, control).start();

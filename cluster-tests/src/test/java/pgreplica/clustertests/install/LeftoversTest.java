@@ -71,8 +71,8 @@ class LeftoversTest {
 
     /**
      * Nobody reads from the slot any more, but through feedback it keeps rows on the new primary, which has no such
-     * slot. The former primary has no list of its slots, as after release 1.8.0, and returns after the name was freed.
-     * So it does not drop the slot.
+     * slot. The former primary has lost the list of its slots, and returns after the name was freed. So it does not
+     * drop the slot.
      */
     @Test
     @Guards(P11)

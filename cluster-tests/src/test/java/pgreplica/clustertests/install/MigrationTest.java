@@ -19,6 +19,7 @@ import pgreplica.clustertests.logical.SlotExtension;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Machine;
 import pgreplica.clustertests.support.OnMachines;
+import pgreplica.clustertests.support.OperatorCertificate;
 import pgreplica.clustertests.support.Readme;
 import pgreplica.clustertests.support.Recipe;
 import pgreplica.harness.Await;
@@ -365,7 +366,7 @@ class MigrationTest extends OnMachines {
         var db1 = machines.getFirst();
         var user = ask(db1, "show pg_replica.replication_user");
         for (var standby : standbys()) asPostgres(standby, page.get(0));
-        var certificate = Recipe.blocksIn("upgrades.md", "Encrypt first");
+        var certificate = Recipe.blocksIn("runbooks.md", OperatorCertificate.HEADING);
         for (var machine : machines) {
             if (!ask(machine, "select count(*) from pg_file_settings where name = 'ssl'").equals("0")) continue;
             asPostgres(machine, String.join("\n", certificate.get(0)));

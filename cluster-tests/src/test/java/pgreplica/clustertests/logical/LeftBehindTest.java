@@ -17,7 +17,6 @@ import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Recipe;
-import pgreplica.clustertests.upgrade.EncryptFirstTest;
 import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -237,22 +236,24 @@ class LeftBehindTest {
         assertThat(stream(primary, "--startpos=" + position).output()).contains("INSERT: id[integer]:7");
     }
 
-    /** Its primary neither refuses, nor tells of its slots. */
     @Test
     @Guards({P3, P11})
     @Tag("long")
-    void aRollingUpgradeFromTheFormerReleaseKeepsTheNameTaken() throws IOException {
+    void aFailoverFromTheFormerReleaseKeepsTheNameTaken() throws IOException {
         var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
         try (var cluster = Cluster.of(3).set("wal_level", "logical").untraced().build(former).start()) {
             var first = cluster.awaitWhole().awaitPrimary();
             first.sql("create extension if not exists pg_replica");
             first.sql(CREATE);
-            EncryptFirstTest.encrypt(cluster);
             cluster.install(ServerCopy.builtFor(first.version()).orElseThrow());
-            first.sql("postgres", "select pg_replica.restart(all_servers => true)",
-                    Cluster.PRIMARY_LIMIT.multipliedBy(2));
+            for (var standby : cluster.others(first)) {
+                standby.restart();
+                cluster.awaitWhole();
+            }
+            first.kill();
             var second = cluster.awaitPrimaryOtherThan(first);
             assertReaderFails(second);
+            first.start();
             cluster.awaitWhole().others(second).forEach(LeftBehindTest::awaitNameIsTaken);
         }
     }

@@ -13,13 +13,9 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Pages;
-import pgreplica.clustertests.upgrade.EncryptFirstTest;
-import pgreplica.clustertests.upgrade.FormerReleaseTest;
-import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Layout;
 import pgreplica.harness.Node;
-import pgreplica.harness.run.ServerCopy;
 
 /** The page of each node gives the verdict of the primary, and says of each node what the overview says. */
 @Tag("cluster")
@@ -178,31 +174,5 @@ class VerdictPagesTest {
         node.sql(library.isEmpty() ? "alter system reset shared_preload_libraries"
                 : "alter system set shared_preload_libraries = pg_replica, " + library);
         node.sql("select pg_reload_conf()");
-    }
-
-    @Test
-    @Tag("long")
-    @Guards(P11)
-    void aStandbyOfAnOlderPrimarySaysThatItCannotTell() throws IOException {
-        try (var cluster = Cluster.of(3).untraced().create(); var pages = new Pages(cluster)) {
-            cluster.install(FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER"));
-            cluster.startAll();
-            var former = cluster.awaitWhole().awaitPrimary();
-            former.sql(EXTENSION);
-            EncryptFirstTest.encrypt(cluster);
-            var upgraded = cluster.others(former).getFirst();
-            cluster.install(ServerCopy.builtFor(upgraded.version()).orElseThrow());
-            upgraded.restart();
-            cluster.awaitWhole();
-            pages.awaitAgreed(List.of(upgraded), former + " is the primary", upgraded + " cannot tell");
-
-            Await.condition("it can take over", LIMIT, () -> former
-                    .sql("select count(*) from pg_replica.members() where can_take_over").single().equals("2"),
-                    former::describe);
-            former.sql("select pg_replica.switchover('" + upgraded + "')");
-            cluster.awaitWhole();
-            pages.awaitAgreed(List.of(upgraded), upgraded + " is the primary", " can take over.");
-            for (var node : cluster.nodes()) assertThat(node.log()).doesNotContain("verdict", "unknown peer message");
-        }
     }
 }

@@ -20,7 +20,6 @@ import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
 import pgreplica.clustertests.support.SentStatement;
-import pgreplica.clustertests.upgrade.EncryptFirstTest;
 import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
@@ -185,7 +184,6 @@ class StandbyReadsTest {
             cluster.install(former);
             cluster.startAll();
             var first = prepare(cluster.awaitWhole(), 2);
-            EncryptFirstTest.encrypt(cluster);
             cluster.install(ServerCopy.builtFor(first.version()).orElseThrow());
             var upgraded = cluster.others(first).getFirst();
             upgraded.restart();

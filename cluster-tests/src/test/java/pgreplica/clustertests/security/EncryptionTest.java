@@ -26,8 +26,8 @@ import pgreplica.clustertests.install.JoinTest;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Links;
+import pgreplica.clustertests.support.OperatorCertificate;
 import pgreplica.clustertests.support.Recipe;
-import pgreplica.clustertests.upgrade.EncryptFirstTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
@@ -65,7 +65,7 @@ public class EncryptionTest {
             var stranger = cluster.nodes().getLast();
             // It founds another cluster with two servers that have not called join() yet.
             var others = List.of(stranger, nodes.get(1), nodes.get(2));
-            EncryptFirstTest.turnSslOn(cluster, stranger);
+            OperatorCertificate.turnSslOn(cluster, stranger);
             install(stranger, "found('" + listOf(others) + "', replication_user => 'node_replicator')");
 
             var answer = install(founder, "found('" + listOf(nodes) + "')");

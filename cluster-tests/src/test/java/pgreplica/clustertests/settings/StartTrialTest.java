@@ -15,7 +15,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.security.EncryptionTest;
 import pgreplica.clustertests.support.Guards;
-import pgreplica.clustertests.upgrade.EncryptFirstTest;
+import pgreplica.clustertests.support.OperatorCertificate;
 import pgreplica.harness.Await;
 import pgreplica.harness.Blueprint;
 import pgreplica.harness.Cluster;
@@ -76,7 +76,7 @@ class StartTrialTest {
             var primary = cluster.awaitWhole().awaitPrimary();
             var standby = cluster.others(primary).getLast();
             primary.sql("create extension if not exists pg_replica");
-            for (var node : List.of(primary, standby)) EncryptFirstTest.turnSslOn(cluster, node);
+            for (var node : List.of(primary, standby)) OperatorCertificate.turnSslOn(cluster, node);
             // The trial that follows a reload is made now, and so cannot find what comes next.
             primary.sql(DRY_RUN);
             var starts = starts(cluster);

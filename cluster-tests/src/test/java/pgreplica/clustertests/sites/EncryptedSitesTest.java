@@ -14,12 +14,9 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 import pgreplica.clustertests.support.Guards;
-import pgreplica.clustertests.upgrade.EncryptFirstTest;
-import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Layout;
-import pgreplica.harness.run.ServerCopy;
 
 /** With no setting, the traffic between two sites is encrypted. */
 @Tag("cluster")
@@ -47,32 +44,6 @@ class EncryptedSitesTest {
                     follower::describe);
             Sites.follow("When the first site is lost", 0, second);
             second.awaitPrimary().sql("create table written ()");
-        }
-    }
-
-    @Test
-    @Guards({P11, P12})
-    @Tag("long")
-    void aRollingUpgradeWaitsUntilTheOtherSiteIsEncrypted() throws IOException {
-        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
-        try (var first = Cluster.of(1).untraced().build(former).start();
-                var second = Sites.found(Cluster.of(3).untraced().build(former))) {
-            first.awaitPrimary().sql("create extension if not exists pg_replica");
-            for (var node : second.nodes()) {
-                node.sql("alter system set pg_replica.other_cluster = '" + Sites.where(first.voters()) + "'");
-                node.sql("select pg_reload_conf()");
-            }
-            Sites.follow("Start the standby cluster", 0, second);
-            Sites.awaitFollowing(second, first);
-            EncryptFirstTest.encrypt(second);
-            var node = second.nodes().getLast();
-            second.install(ServerCopy.builtFor(node.version()).orElseThrow());
-            node.stop();
-            EncryptFirstTest.isRefused(node, first.awaitPrimary().spec().port() + "\" offers no TLS");
-
-            EncryptFirstTest.encrypt(first);
-            node.start();
-            Sites.awaitFollowing(second, first);
         }
     }
 }

@@ -26,8 +26,8 @@ import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Habits;
+import pgreplica.clustertests.support.OperatorCertificate;
 import pgreplica.clustertests.support.Recipe;
-import pgreplica.clustertests.upgrade.EncryptFirstTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Homes;
@@ -336,7 +336,7 @@ class LayoutsTest {
             var recipes = Recipe.in("runbooks.md", "Return to plain streaming replication").stream()
                     .map(Recipe::withoutDebian)
                     .toList();
-            for (var node : cluster.nodes()) EncryptFirstTest.turnSslOn(cluster, node);
+            for (var node : cluster.nodes()) OperatorCertificate.turnSslOn(cluster, node);
             for (var other : cluster.others(last)) recipes.getFirst().followOn(cluster, other);
             for (var other : cluster.others(last)) recipes.get(1).followOn(cluster, other);
             recipes.get(1).followOn(cluster, last);

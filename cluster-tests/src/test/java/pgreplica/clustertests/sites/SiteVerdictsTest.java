@@ -21,7 +21,6 @@ import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Habits;
 import pgreplica.clustertests.support.Recipe;
-import pgreplica.clustertests.upgrade.EncryptFirstTest;
 import pgreplica.clustertests.upgrade.FormerReleaseTest;
 import pgreplica.harness.Await;
 import pgreplica.harness.Blueprint;
@@ -98,7 +97,7 @@ class SiteVerdictsTest {
         }
     }
 
-    /** The node that is asked does not pass a guess on to a leader of 1.8.0, and a new leader takes none from it. */
+    /** The node that is asked and the leader run different releases. */
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     @Guards({P2, P11})
@@ -110,8 +109,6 @@ class SiteVerdictsTest {
             follow(second, first);
             Sites.name(first, "host=b1,b2,b3", second);
             var asked = second.others(second.node(leaderSeenBy(second.nodes().getFirst()))).getFirst();
-            EncryptFirstTest.encrypt(first);
-            EncryptFirstTest.encrypt(second);
             second.install(ServerCopy.builtFor(asked.version()).orElseThrow());
             for (var node : leaderIsNew ? second.others(asked) : List.of(asked)) {
                 node.restart();
@@ -127,7 +124,8 @@ class SiteVerdictsTest {
             }
 
             first.killAll();
-            assertThatThrownBy(() -> asked.sql(PROMOTE)).hasMessageContainingAll("has not handed over", "allow_loss");
+            assertThatThrownBy(() -> asked.sql(PROMOTE)).hasMessageContainingAll("has not handed over",
+                    "other_site_lost");
             first.startAll();
             first.awaitWhole();
             Sites.awaitFollowing(second, first);

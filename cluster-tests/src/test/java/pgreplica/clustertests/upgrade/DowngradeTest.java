@@ -20,7 +20,7 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.ServerCopy;
 
-/** An upgraded cluster returns to release 1.8.0 by the steps of upgrades.md, while clients write. */
+/** An upgraded cluster returns to the last release by the steps of upgrades.md, while clients write. */
 @Tag("cluster")
 @Tag("long")
 class DowngradeTest {
@@ -39,28 +39,24 @@ class DowngradeTest {
             cluster.nodes().forEach(node -> node.launchedBy(Habits.pgCtl(node)));
             cluster.startAll();
             cluster.awaitWhole().prepareLedger();
+            var release = cluster.awaitPrimary().sql("select version from pg_replica.status()").single();
             var writer = cluster.startWriter().awaitRows(50);
-            EncryptFirstTest.encrypt(cluster);
             var upgraded = restartWith(ServerCopy.builtFor(cluster.awaitPrimary().version()).orElseThrow(), cluster);
             if (extensionIsUpdated) upgraded.sql("alter extension pg_replica update");
             upgraded.sql("postgres", "call pg_replica.set('work_mem', '9MB')", LIMIT);
-            for (var standby : cluster.others(upgraded))
-                awaitAnswer(standby, "select count(*) from pg_replication_slots" + ownSlotOf(standby), "1");
 
-            steps.getFirst().followOn(cluster, upgraded);
             var primary = restartWith(former, cluster);
             if (extensionIsUpdated) {
                 var shared = primary.sql("select format('call pg_replica.set(%L, %L)', name, value)"
                         + " from pg_replica.settings").column(0);
-                steps.getLast().followOn(cluster, primary);
+                steps.getFirst().followOn(cluster, primary);
                 for (var call : shared) primary.sql("postgres", call, LIMIT);
             }
 
-            awaitAnswer(primary, "select string_agg(version, ' ') from (" + VERSIONS + ") versions", "1.8.0");
+            awaitAnswer(primary, "select string_agg(version, ' ') from (" + VERSIONS + ") versions", release);
             assertThat(primary.sql("select sync_mode from pg_replica.status()").single()).isEqualTo("quorum");
             for (var node : cluster.nodes()) {
                 awaitAnswer(node, "show work_mem", "9MB");
-                awaitAnswer(node, "select count(*) from pg_replication_slots" + ownSlotOf(node), "0");
                 awaitAnswer(node, "select coalesce(string_agg(problem, '; '), '') from pg_replica.check()"
                         + " where not ok", "");
             }
@@ -68,11 +64,6 @@ class DowngradeTest {
             writer.stop();
             assertThat(writer.acknowledgedButMissingFrom(cluster.awaitPrimary())).isEmpty();
         }
-    }
-
-    /** With this slot a standby keeps WAL for the archive. Release 1.8.0 would never advance it. */
-    private static String ownSlotOf(Node node) {
-        return " where slot_name = 'pg_replica_" + node.name() + "'";
     }
 
     /** Returns the next primary. */

@@ -241,7 +241,7 @@ class ExtensionUpdateTest {
     private static List<String> formerReleases() {
         var releases = sql("select version from pg_available_extension_versions v join pg_available_extensions"
                 + " using (name) where name = 'pg_replica' and version <> default_version");
-        assertThat(releases).contains("1.0.0", "1.3.0", "1.8.0");
+        assertThat(releases).contains("1.0.0", "1.3.0", "1.8.0", "2.0.0");
         return releases;
     }
 

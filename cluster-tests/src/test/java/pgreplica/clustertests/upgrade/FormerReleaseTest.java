@@ -29,8 +29,6 @@ import pgreplica.harness.run.ServerCopy;
 @Tag("cluster")
 @Tag("long")
 public class FormerReleaseTest {
-    private static final String MODE = "select sync_mode from pg_replica.status()";
-
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     @Guards(P11)
@@ -41,7 +39,6 @@ public class FormerReleaseTest {
             cluster.startAll();
             var first = cluster.awaitWhole().awaitPrimary();
             first.sql("create extension if not exists pg_replica");
-            EncryptFirstTest.encrypt(cluster);
             cluster.install(ServerCopy.builtFor(first.version()).orElseThrow());
             var upgraded = cluster.others(first).getFirst();
             upgraded.restart();
@@ -75,7 +72,6 @@ public class FormerReleaseTest {
             var primary = cluster.awaitPrimary();
             var release = release(primary, primary);
             var writer = cluster.startWriter().awaitRows(100);
-            EncryptFirstTest.encrypt(cluster);
             cluster.install(ServerCopy.builtFor(primary.version()).orElseThrow());
 
             var restart = Recipe.in("upgrades.md", "Restart by hand");
@@ -110,31 +106,6 @@ public class FormerReleaseTest {
                         () -> problems(node).toString());
             }
             Checks.allNodesIdentical(cluster);
-        }
-    }
-
-    @Test
-    @Guards({P3, P11})
-    void aClusterThatNeverSetAModeBecomesSynchronous() throws IOException {
-        var former = buildNamedBy("PGREPLICA_FORMER");
-        try (var cluster = Cluster.of(3).untraced().create()) {
-            cluster.install(former);
-            cluster.startAll();
-            cluster.awaitWhole().prepareLedger();
-            var first = cluster.awaitPrimary();
-            assertThat(first.sql(MODE).single()).isEqualTo("off");
-            var writer = cluster.startWriter().awaitRows(100);
-            EncryptFirstTest.encrypt(cluster);
-            cluster.install(ServerCopy.builtFor(first.version()).orElseThrow());
-            first.sql("postgres", "select pg_replica.restart(all_servers => true)",
-                    Cluster.PRIMARY_LIMIT.multipliedBy(2));
-            var second = cluster.awaitPrimaryOtherThan(first);
-            cluster.awaitWhole();
-            assertThat(second.sql(MODE).single()).isEqualTo("quorum");
-
-            writer.awaitRowAfter(second.kill(), node -> true, Cluster.PRIMARY_LIMIT);
-            writer.stop();
-            assertThat(writer.acknowledgedButMissingFrom(cluster.awaitPrimary())).isEmpty();
         }
     }
 

@@ -5,9 +5,9 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.harness.Await.LIMIT;
 
-import java.io.IOException;
 import org.junit.jupiter.api.Tag;
-import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
@@ -19,11 +19,16 @@ import pgreplica.harness.run.ServerCopy;
 @Tag("cluster")
 @Tag("long")
 class RefusedReleaseTest {
-    @Test
+    private static final String OLD = "1.8.0";
+
+    /** Without pg_replica.raft_tls that release talks in clear, and the handshake already refuses it. */
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
     @Guards({P3, P11})
-    void theOlderMajorityServesUntilItsNodesAreStoppedAndUpgraded() throws IOException {
-        var tooOld = FormerReleaseTest.buildNamedBy("PGREPLICA_1_7_0");
-        try (var cluster = Cluster.of(3).syncMode("quorum").untraced().create()) {
+    void theOlderMajorityServesUntilItsNodesAreStoppedAndUpgraded(boolean encrypts) {
+        var tooOld = FormerReleaseTest.buildNamedBy("PGREPLICA_1_8_0");
+        try (var cluster = Cluster.of(3).syncMode("quorum").set("pg_replica.raft_tls", encrypts ? "on" : "off")
+                .untraced().create()) {
             cluster.install(tooOld);
             cluster.startAll();
             cluster.awaitWhole().prepareLedger();
@@ -31,23 +36,31 @@ class RefusedReleaseTest {
             var upgraded = cluster.others(primary).getFirst();
             var standby = cluster.others(primary).getLast();
             var writer = cluster.startWriter().awaitRows(20);
-            EncryptFirstTest.encrypt(cluster);
 
             cluster.install(ServerCopy.builtFor(primary.version()).orElseThrow());
             long mark = upgraded.logMark();
             upgraded.restart();
-            awaitRefusal(upgraded, primary);
-            awaitRefusal(upgraded, standby);
-            awaitAnswer(primary, "select state = 'unreachable' and version <> '1.7.0' from pg_replica.members()"
-                    + " where node = '" + upgraded + "'");
+            if (encrypts) {
+                awaitRefusal(upgraded, primary);
+                awaitRefusal(upgraded, standby);
+                awaitAnswer(primary, "select state = 'unreachable' and version <> '" + OLD
+                        + "' from pg_replica.members() where node = '" + upgraded + "'");
+            } else {
+                awaitRefusalOfClearText(upgraded, mark);
+                primary.awaitLog("install a newer release of pg_replica here", 0, LIMIT);
+            }
             writer.awaitRows(50);
             assertThat(cluster.awaitPrimary()).isEqualTo(primary);
-            assertThat(upgraded.logSince(mark)).containsOnlyOnce(refusal(upgraded, primary))
-                    .containsOnlyOnce(refusal(upgraded, standby));
+            if (encrypts) {
+                assertThat(upgraded.logSince(mark)).containsOnlyOnce(refusal(upgraded, primary))
+                        .containsOnlyOnce(refusal(upgraded, standby));
+            }
 
             // Now the older node is the minority, and the newer ones have all that it has acknowledged.
+            mark = standby.logMark();
             standby.restart();
-            awaitRefusal(standby, primary);
+            if (encrypts) awaitRefusal(standby, primary);
+            else awaitRefusalOfClearText(standby, mark);
             cluster.awaitPrimaryOtherThan(primary);
             writer.awaitRows(20);
 
@@ -55,22 +68,31 @@ class RefusedReleaseTest {
             var last = cluster.awaitWhole().awaitPrimary();
             writer.awaitRows(20).stop();
             assertThat(writer.acknowledgedButMissingFrom(last)).isEmpty();
-            for (var node : cluster.nodes())
-                awaitAnswer(node, "select count(*) = 0 from pg_replica.check() where setting = 'releases'");
+            for (var node : cluster.nodes()) {
+                awaitAnswer(node,
+                        "select count(*) = 0 from pg_replica.check() where setting in ('releases', 'protocol')");
+            }
             Checks.allNodesIdentical(cluster);
         }
     }
 
     private static String refusal(Node observer, Node old) {
-        return old + " runs pg_replica 1.7.0, and " + observer + " refuses releases before 1.8.0";
+        return old + " runs pg_replica " + OLD + ", and " + observer + " refuses releases before 2.0.0";
     }
 
     private static void awaitRefusal(Node observer, Node old) {
         String like = " like '%" + refusal(observer, old) + "%'";
         awaitAnswer(observer, "select count(*) = 1 from pg_replica.members() where node = '" + old
-                + "' and version = '1.7.0' and reason" + like);
+                + "' and version = '" + OLD + "' and reason" + like);
         awaitAnswer(observer, "select count(*) = 1 from pg_replica.check() where setting = 'releases' and not ok"
                 + " and fix like 'Stop all such nodes%' and problem" + like);
+    }
+
+    private static void awaitRefusalOfClearText(Node observer, long mark) {
+        var advice = "install a newer release of pg_replica there";
+        observer.awaitLog(advice, mark, LIMIT);
+        awaitAnswer(observer, "select count(*) = 1 from pg_replica.check() where setting = 'protocol' and not ok"
+                + " and fix like 'Stop all nodes that run the older release%' and problem like '%" + advice + "%'");
     }
 
     private static void awaitAnswer(Node node, String question) {

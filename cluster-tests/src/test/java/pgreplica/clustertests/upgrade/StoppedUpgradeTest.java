@@ -2,12 +2,14 @@ package pgreplica.clustertests.upgrade;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P12;
 import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.clustertests.support.Checks;
@@ -27,6 +29,7 @@ import pgreplica.harness.run.ServerCopy;
 @Tag("long")
 class StoppedUpgradeTest {
     private static final String HISTORY = "select at, term, node, timeline, fork_lsn, reason from pg_replica.history()";
+    private static final String MODE = "select sync_mode from pg_replica.status()";
     private static final String GRANTS = """
             create role watcher; create role operator;
             grant execute on function pg_replica.members to watcher;
@@ -39,7 +42,8 @@ class StoppedUpgradeTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"PGREPLICA_1_0_0", "PGREPLICA_1_1_0", "PGREPLICA_1_2_0", "PGREPLICA_1_3_0",
-            "PGREPLICA_1_4_0", "PGREPLICA_1_5_0", "PGREPLICA_1_6_0", "PGREPLICA_1_7_0", "PGREPLICA_1_8_0"})
+            "PGREPLICA_1_4_0", "PGREPLICA_1_5_0", "PGREPLICA_1_6_0", "PGREPLICA_1_7_0", "PGREPLICA_1_8_0",
+            "PGREPLICA_FORMER"})
     @Guards({P3, P11})
     void aStoppedClusterStartsWithAllThatItHad(String variable) throws IOException {
         var former = FormerReleaseTest.buildNamedBy(variable);
@@ -96,6 +100,30 @@ class StoppedUpgradeTest {
             }
             primary.kill();
             assertThat(writer.acknowledgedButMissingFrom(cluster.awaitPrimaryOtherThan(primary))).isEmpty();
+        }
+    }
+
+    /** Release 1.8.0 was the last one that could talk in clear, and its default was asynchronous. */
+    @Test
+    @Guards({P11, P12})
+    void filesThatAskForClearTextAndNameNoModeGiveAnEncryptedSynchronousCluster() {
+        var former = FormerReleaseTest.buildNamedBy("PGREPLICA_1_8_0");
+        try (var cluster = Cluster.of(3).set("ssl", "off").set("pg_replica.raft_tls", "off").untraced().build(former)
+                .start()) {
+            var first = cluster.awaitPrimary();
+            first.sql("create extension if not exists pg_replica");
+            assertThat(first.sql(MODE).single()).isEqualTo("off");
+            cluster.others(first).forEach(Node::stop);
+            first.stop();
+            cluster.install(ServerCopy.builtFor(first.version()).orElseThrow());
+            cluster.startAll();
+
+            var primary = cluster.awaitWhole().awaitPrimary();
+            primary.sql("select pg_reload_conf()");
+            assertThat(primary.sql(MODE).single()).isEqualTo("quorum");
+            assertThat(primary.sql("select ssl from pg_stat_replication join pg_stat_ssl using (pid)").column(0))
+                    .containsExactly("t", "t");
+            assertThat(primary.log()).contains("raft_tls = 'off' has no effect", "pg_replica sets ssl = 'on'");
         }
     }
 
