@@ -67,7 +67,7 @@ final class TestReport {
     /** In a run with --pg, the name of the class ends with the version in parentheses. */
     private static String command(String type, String name) {
         var test = type.replaceAll(".*\\.|[$(].*", "");
-        // jqwik and a failure outside of any test give no name of a method.
+        // A failure outside of any test gives no name of a method.
         if (name.matches("\\w+([(\\[].*)?")) test += "#" + name.replaceFirst("\\W.*", "");
         if (!type.matches("pgreplica\\.(clustertests|harness)\\..*")) return "./dev unit " + test;
         var version = type.endsWith(")") ? "--pg " + type.replaceAll(".*\\(|\\)", "") + " " : "";

@@ -5,7 +5,7 @@
 java_is_stale() {
     [ -f "$BUILD/java.done" ] || return 0
     [ -n "$(find pom.xml ./*/pom.xml core codec entry simulator harness cluster-tests \
-        \( -name target -o -name .jqwik-database \) -prune -o -type f -newer "$BUILD/java.done" -print -quit)" ]
+        -name target -prune -o -type f -newer "$BUILD/java.done" -print -quit)" ]
 }
 
 build_java() {

@@ -211,7 +211,6 @@ mutants() {
     build_shipped_twin
     quiet_maven -pl core,codec,entry,simulator test-compile dependency:build-classpath \
         -Dmdep.outputFile=target/test.classpath -Dmdep.includeScope=test
-    mkdir -p target # jqwik keeps its notes there, and fails without it.
     local classes
     classes=$(printf "%s:" {simulator,core,codec}/target/{classes,test-classes})
     exec nice "$JAVA_HOME/bin/java" -XX:+UseSerialGC "$QUICK_JIT" -cp "$classes$(cat simulator/target/test.classpath)" \

@@ -6,7 +6,7 @@ maven_verify() (
     need_java
     work=$(mktemp -d)
     trap 'rm -rf "$work"' EXIT
-    sources | grep -v '\.jqwik-database$' | tar -cf - -T - | tar -C "$work" -xf -
+    sources | tar -cf - -T - | tar -C "$work" -xf -
     cd "$work" && quiet_maven verify
 )
 

@@ -5,7 +5,7 @@
 stages_of_prove() {
     local seed=$1 seeded=PGREPLICA_SEED=$1 version layout mode part cuts=''
     [ "$EUID" != 0 ] || cuts=--netns
-    stage "$seeded" JAVA_TOOL_OPTIONS=-Djqwik.tries.default=1000 unit
+    stage "$seeded" JAVA_TOOL_OPTIONS=-Dpgreplica.tries=1000 unit
     for part in {0..9}; do stage sim --from $((seed + part * 2000)) --seeds 2000 --keep-going; done
     stage twin --promises 200000 "$seed"
     stage explore split-brain durability birth turning-on directed --seed "$seed"

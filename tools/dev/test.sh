@@ -67,8 +67,8 @@ stages_of_test() {
     PROGRESS_SECONDS=90
     stage translate
     stage compile-tests
-    # Two JVMs, so that both processors have work. They cannot share jqwik's file of former failures.
-    WITH="JAVA_TOOL_OPTIONS=${JAVA_TOOL_OPTIONS:-} -Dseeds=3 -Draft.seeds=20 -DforkCount=2 -Djqwik.database=" \
+    # Two JVMs, so that both processors have work.
+    WITH="JAVA_TOOL_OPTIONS=${JAVA_TOOL_OPTIONS:-} -Dseeds=3 -Draft.seeds=20 -DforkCount=2" \
         beside "unit core codec entry simulator"
     stage build
     stage cluster-tests --basic -Dpgreplica.cheap=true

@@ -3,8 +3,6 @@ package pgreplica.codec;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.Random;
-import net.jqwik.api.ForAll;
-import net.jqwik.api.Property;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.VoterId;
 import pgreplica.node.message.Envelope;
@@ -13,32 +11,38 @@ import pgreplica.node.message.PeerMessage;
 
 /** No byte sequence does anything but be read or be refused (P12). */
 class FuzzTest {
-    @Property(tries = 20_000)
-    void randomBytes(@ForAll long seed) {
-        var random = new Random(seed);
-        var bytes = new byte[random.nextInt(300)];
-        random.nextBytes(bytes);
-        // Most random bytes fail at the first tag, so the tags are made to fit.
-        if (bytes.length > 0) bytes[0] = (byte) (1 + random.nextInt(11));
-        readEverything(bytes);
+    @Test
+    void randomBytes() {
+        Seeds.forAll(20_000, seed -> {
+            var random = new Random(seed);
+            var bytes = new byte[random.nextInt(300)];
+            random.nextBytes(bytes);
+            // Most random bytes fail at the first tag, so the tags are made to fit.
+            if (bytes.length > 0) bytes[0] = (byte) (1 + random.nextInt(11));
+            readEverything(bytes);
+        });
     }
 
-    @Property(tries = 5_000)
-    void changedEnvelopes(@ForAll long seed) {
-        var any = new Anything(seed);
-        var envelope = new Envelope("cluster", any.of(VoterId.class), any.of(VoterId.class),
-                any.of(PeerMessage.class));
-        readEverything(changed(EnvelopeCodec.encode(envelope), new Random(seed)));
+    @Test
+    void changedEnvelopes() {
+        Seeds.forAll(5_000, seed -> {
+            var any = new Anything(seed);
+            var envelope = new Envelope("cluster", any.of(VoterId.class), any.of(VoterId.class),
+                    any.of(PeerMessage.class));
+            readEverything(changed(EnvelopeCodec.encode(envelope), new Random(seed)));
+        });
     }
 
-    @Property(tries = 5_000)
-    void changedEvents(@ForAll long seed) {
-        var any = new Anything(seed);
-        var event = any.of(Event.class);
-        if (event instanceof Event.MessageReceived) return;
-        readEverything(changed(HostEventCodec.encode(new HostEvent.Timed(1, new HostEvent.Plain(event))),
-                new Random(seed)));
-        readEverything(changed(LogFile.whole(any.log()), new Random(seed)));
+    @Test
+    void changedEvents() {
+        Seeds.forAll(5_000, seed -> {
+            var any = new Anything(seed);
+            var event = any.of(Event.class);
+            if (event instanceof Event.MessageReceived) return;
+            readEverything(changed(HostEventCodec.encode(new HostEvent.Timed(1, new HostEvent.Plain(event))),
+                    new Random(seed)));
+            readEverything(changed(LogFile.whole(any.log()), new Random(seed)));
+        });
     }
 
     /** A length or count of two thousand millions is refused before anything of that size is allocated. */

@@ -15,10 +15,7 @@ import java.util.Random;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.regex.Pattern;
-import net.jqwik.api.Example;
-import net.jqwik.api.ForAll;
-import net.jqwik.api.Property;
-import net.jqwik.api.constraints.IntRange;
+import org.junit.jupiter.api.Test;
 import pgreplica.base.LogPosition;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
@@ -59,48 +56,52 @@ class LimitsTest {
     private static final int FORMER_FLOOR_BYTES = 512;
     private static final Term TERM = new Term(7);
 
-    @Property(tries = 5)
-    void anOldClusterIsStoredAndSent(@ForAll @IntRange(min = 1001, max = 1500) int failovers, @ForAll long seed)
-            throws IOException {
-        var random = new Random(seed);
-        var nodes = new TreeSet<NodeId>();
-        var voters = new TreeSet<VoterId>();
-        var sync = SyncSet.NONE;
-        for (int i = 0; i < NodeList.MOST; i++) {
-            nodes.add(name(i));
-            voters.add(new VoterId(name(i), random.nextLong()));
-            // The former and the present data of each node.
-            for (int k = 0; k < 2; k++) sync = sync.with(new SyncSet.Member(name(i), random.nextLong()));
-        }
-        var timeline = new Timeline(1);
-        var at = new LogPosition(TERM, 1);
-        var state = ClusterState
-                .founded(new Founding("f".repeat(Lineage.LONGEST), 1, name(0), timeline, timeline, nodes))
-                .apply(at, new ClusterCommand.SetSync(sync));
-        var record = InstanceRecord.EMPTY;
-        for (int i = 0; i < failovers; i++) {
-            var next = state.nextTimeline();
-            state = state
-                    .apply(at, new ClusterCommand.Appoint(name(i), next, timeline, "c".repeat(128), i, "w".repeat(750)))
-                    .apply(at, new ClusterCommand.RecordFork(next, timeline, new Lsn(random.nextLong())))
-                    // As under a leader of 1.3.0, which refuses no removal.
-                    .apply(at, new ClusterCommand.SetRemoved(name(i), true));
-            record = record.explaining(new TreeSet<>(List.of(next)));
-            timeline = next;
-        }
-        var image = new SnapshotImage(at, new Configuration(voters, new TreeSet<>()), state);
-        isStored(new Log(image, List.of()));
-        arrives(new PeerMessage.Raft(new Message.InstallSnapshot(TERM, image, 1, 1, 1)));
+    @Test
+    void anOldClusterIsStoredAndSent() {
+        Seeds.forAll(5, seed -> {
+            var random = new Random(seed);
+            int failovers = random.nextInt(1001, 1501);
+            var nodes = new TreeSet<NodeId>();
+            var voters = new TreeSet<VoterId>();
+            var sync = SyncSet.NONE;
+            for (int i = 0; i < NodeList.MOST; i++) {
+                nodes.add(name(i));
+                voters.add(new VoterId(name(i), random.nextLong()));
+                // The former and the present data of each node.
+                for (int k = 0; k < 2; k++) sync = sync.with(new SyncSet.Member(name(i), random.nextLong()));
+            }
+            var timeline = new Timeline(1);
+            var at = new LogPosition(TERM, 1);
+            var state = ClusterState
+                    .founded(new Founding("f".repeat(Lineage.LONGEST), 1, name(0), timeline, timeline, nodes))
+                    .apply(at, new ClusterCommand.SetSync(sync));
+            var record = InstanceRecord.EMPTY;
+            for (int i = 0; i < failovers; i++) {
+                var next = state.nextTimeline();
+                state = state
+                        .apply(at,
+                                new ClusterCommand.Appoint(name(i), next, timeline, "c".repeat(128), i,
+                                        "w".repeat(750)))
+                        .apply(at, new ClusterCommand.RecordFork(next, timeline, new Lsn(random.nextLong())))
+                        // As under a leader of 1.3.0, which refuses no removal.
+                        .apply(at, new ClusterCommand.SetRemoved(name(i), true));
+                record = record.explaining(new TreeSet<>(List.of(next)));
+                timeline = next;
+            }
+            var image = new SnapshotImage(at, new Configuration(voters, new TreeSet<>()), state);
+            isStored(new Log(image, List.of()));
+            arrives(new PeerMessage.Raft(new Message.InstallSnapshot(TERM, image, 1, 1, 1)));
 
-        var ancestry = Ancestry.of(state, timeline.next(), timeline, Lsn.ZERO);
-        arrives(new PeerMessage.StandbyInstruction(TERM,
-                new PeerMessage.Directive.Follow(name(0), timeline, ancestry)));
-        record = record.replacedBy(new DataIdentity(FIRST_ID, 1), ancestry.timelines());
-        assertThat(SmallFiles.instanceOf(SmallFiles.instanceBytes(record))).isEqualTo(record);
+            var ancestry = Ancestry.of(state, timeline.next(), timeline, Lsn.ZERO);
+            arrives(new PeerMessage.StandbyInstruction(TERM,
+                    new PeerMessage.Directive.Follow(name(0), timeline, ancestry)));
+            record = record.replacedBy(new DataIdentity(FIRST_ID, 1), ancestry.timelines());
+            assertThat(SmallFiles.instanceOf(SmallFiles.instanceBytes(record))).isEqualTo(record);
+        });
     }
 
     /** Each leader adds an entry, and only committed ones are compacted. */
-    @Example
+    @Test
     void aLogInWhichNothingIsCommittedIsStored() throws IOException {
         var entries = new ArrayList<Entry>();
         for (int i = 1; i <= RaftCodec.MOST_ENTRIES + 1; i++) {
@@ -109,24 +110,29 @@ class LimitsTest {
         isStored(new Log(Log.blank(ClusterState.EMPTY).base(), entries));
     }
 
-    @Property(tries = 20)
-    void theIdFitsAfterAnyNumberOfRestores(@ForAll long seed) throws IOException {
-        var random = new Random(seed);
-        int identityBytes = ofHost("state/identity.h", "PGR_IDENTITY_MAX");
-        var id = FIRST_ID;
-        for (int i = 0; i < 1000; i++) {
-            var chance = Integer.toHexString(random.nextInt(Integer.MAX_VALUE));
-            id = random.nextBoolean() ? Lineage.adopter(id, chance) : Lineage.successor(id, chance);
-            var bytes = SmallFiles.floorBytes(floor(id));
-            assertThat(bytes.length).isLessThanOrEqualTo(FORMER_FLOOR_BYTES);
-            assertThat(SmallFiles.floorOf(bytes)).isEqualTo(floor(id));
-            assertThat(InstanceCodec.identityBytes(floor(id).identity()).length).isLessThanOrEqualTo(identityBytes);
-        }
+    @Test
+    void theIdFitsAfterAnyNumberOfRestores() {
+        Seeds.forAll(20, seed -> {
+            var random = new Random(seed);
+            int identityBytes = ofHost("state/identity.h", "PGR_IDENTITY_MAX");
+            var id = FIRST_ID;
+            for (int i = 0; i < 1000; i++) {
+                var chance = Integer.toHexString(random.nextInt(Integer.MAX_VALUE));
+                id = random.nextBoolean() ? Lineage.adopter(id, chance) : Lineage.successor(id, chance);
+                var bytes = SmallFiles.floorBytes(floor(id));
+                assertThat(bytes.length).isLessThanOrEqualTo(FORMER_FLOOR_BYTES);
+                assertThat(SmallFiles.floorOf(bytes)).isEqualTo(floor(id));
+                assertThat(InstanceCodec.identityBytes(floor(id).identity()).length).isLessThanOrEqualTo(identityBytes);
+            }
+        });
     }
 
-    @Property
-    void aNodeStartsWithAFloorThatAnOlderReleaseHasCut(
-            @ForAll @IntRange(min = Lineage.LONGEST + 1, max = 1007) int length) {
+    @Test
+    void aNodeStartsWithAFloorThatAnOlderReleaseHasCut() {
+        for (int length = Lineage.LONGEST + 1; length <= 1007; length++) startsWithAFloorWhoseIdHas(length);
+    }
+
+    private static void startsWithAFloorWhoseIdHas(int length) {
         var floor = floor("f".repeat(length));
         var record = InstanceRecord.EMPTY.withIdentity(floor.identity()).withFloor(new Timeline(2), new Lsn(5));
         var whole = SmallFiles.floorBytes(floor);
@@ -135,8 +141,12 @@ class LimitsTest {
         assertThatThrownBy(() -> opened(record, new byte[FORMER_FLOOR_BYTES])).isInstanceOf(DamagedState.class);
     }
 
-    @Property(tries = 50)
-    void theLongestListsOfWordsArrive(@ForAll long number) throws IOException {
+    @Test
+    void theLongestListsOfWordsArrive() {
+        Seeds.forAll(LimitsTest::theLongestListsArriveWith);
+    }
+
+    private static void theLongestListsArriveWith(long number) throws IOException {
         arrives(new PeerMessage.SlotsOfOthers(Collections.nCopies(ofHost("assistant/assistant.h", "PGR_COPIED_SLOTS"),
                 new Slot("s".repeat(63), new Lsn(number), false))));
         arrives(new PeerMessage.ServerWaits(new ServerStart(number >>> 1,
@@ -148,7 +158,7 @@ class LimitsTest {
         arrives(new PeerMessage.Appointments(marks, true));
     }
 
-    @Example
+    @Test
     void theHostHasRoomForEveryNode() throws IOException {
         assertThat(ofHost("settings/settings.h", "PGR_MAX_NODES")).isEqualTo(NodeList.MOST)
                 .isLessThanOrEqualTo(HostEventCodec.MOST_NODES).isLessThan(ofHost("node/border.h", "PGR_NAMES_MAX"))
@@ -156,7 +166,7 @@ class LimitsTest {
                 .isLessThan(ofHost("fence/fence.h", "PGR_MAX_ADMITTED"));
     }
 
-    @Example
+    @Test
     void theHostPromotesWhatAdoptAccepts() throws IOException {
         assertThat(Adoption.MOST_TIMELINES + OtherCluster.UNSEEN_TIMELINES)
                 .isLessThan(ofHost("wal/timeline_history.h", "PGR_PLACEHOLDERS_MAX"));

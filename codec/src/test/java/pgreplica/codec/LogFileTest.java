@@ -6,8 +6,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
-import net.jqwik.api.ForAll;
-import net.jqwik.api.Property;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.LogPosition;
 import pgreplica.base.Term;
@@ -17,13 +15,15 @@ import pgreplica.raft.Payload;
 
 /** The log on disk: whatever was durable is read back, whatever a crash tore is cut off, damage is refused (P9). */
 class LogFileTest {
-    @Property
-    void readsBackWhatWasWritten(@ForAll long seed) {
-        var log = new Anything(seed).log();
-        var stored = LogFile.read(LogFile.whole(log));
-        assertThat(stored.log()).isEqualTo(log);
-        assertThat(stored.torn()).isFalse();
-        assertThat(stored.length()).isEqualTo(LogFile.whole(log).length);
+    @Test
+    void readsBackWhatWasWritten() {
+        Seeds.forAll(seed -> {
+            var log = new Anything(seed).log();
+            var stored = LogFile.read(LogFile.whole(log));
+            assertThat(stored.log()).isEqualTo(log);
+            assertThat(stored.torn()).isFalse();
+            assertThat(stored.length()).isEqualTo(LogFile.whole(log).length);
+        });
     }
 
     @Test

@@ -4,32 +4,38 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.util.List;
-import net.jqwik.api.ForAll;
-import net.jqwik.api.Property;
+import java.util.Random;
 import org.junit.jupiter.api.Test;
 import pgreplica.instance.DataIdentity;
 
 class PrimitivesTest {
-    @Property
-    void checksumIsTheUsualOne(@ForAll byte[] bytes) {
-        var usual = new java.util.zip.CRC32();
-        usual.update(bytes);
-        assertThat(Crc32.of(bytes, 0, bytes.length)).isEqualTo((int) usual.getValue());
+    @Test
+    void checksumIsTheUsualOne() {
+        Seeds.forAll(seed -> {
+            var bytes = bytesOf(seed);
+            var usual = new java.util.zip.CRC32();
+            usual.update(bytes);
+            assertThat(Crc32.of(bytes, 0, bytes.length)).isEqualTo((int) usual.getValue());
+        });
     }
 
-    @Property
-    void numbers(@ForAll int number, @ForAll long large, @ForAll boolean truth, @ForAll byte[] bytes) {
-        var out = new ByteWriter();
-        out.u32(number);
-        out.i64(large);
-        out.bool(truth);
-        out.bytes(bytes);
-        var in = new ByteReader(out.toBytes());
-        assertThat(in.u32()).isEqualTo(number);
-        assertThat(in.i64()).isEqualTo(large);
-        assertThat(in.bool()).isEqualTo(truth);
-        assertThat(in.bytes()).isEqualTo(bytes);
-        in.finish();
+    @Test
+    void numbers() {
+        Seeds.forAll(seed -> {
+            boolean truth = seed % 2 == 0;
+            var bytes = bytesOf(seed);
+            var out = new ByteWriter();
+            out.u32((int) seed);
+            out.i64(seed);
+            out.bool(truth);
+            out.bytes(bytes);
+            var in = new ByteReader(out.toBytes());
+            assertThat(in.u32()).isEqualTo((int) seed);
+            assertThat(in.i64()).isEqualTo(seed);
+            assertThat(in.bool()).isEqualTo(truth);
+            assertThat(in.bytes()).isEqualTo(bytes);
+            in.finish();
+        });
     }
 
     /** A server message in another language reaches the core as readable text, not as a malformed event. */
@@ -59,5 +65,12 @@ class PrimitivesTest {
             flipped[i] ^= 1;
             assertThat(InstanceCodec.identityOf(flipped)).isEqualTo(DataIdentity.NONE);
         }
+    }
+
+    /** The seed 0 gives no bytes. */
+    private static byte[] bytesOf(long seed) {
+        var bytes = new byte[Math.floorMod(seed, 300)];
+        new Random(seed).nextBytes(bytes);
+        return bytes;
     }
 }

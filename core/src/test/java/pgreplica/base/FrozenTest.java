@@ -1,66 +1,70 @@
 package pgreplica.base;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.util.List;
 import java.util.NoSuchElementException;
+import java.util.Random;
 import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import net.jqwik.api.ForAll;
-import net.jqwik.api.Property;
-import net.jqwik.api.constraints.IntRange;
+import java.util.function.BiConsumer;
 import org.junit.jupiter.api.Test;
 
 /** The frozen collections answer as the trees they were made of, and never change. */
 final class FrozenTest {
-    @Property(seed = "1")
-    void aMapIsTheTreeItWasMadeOf(@ForAll List<@IntRange(max = 20) Integer> keys,
-            @ForAll @IntRange(max = 20) int asked) {
-        var tree = new TreeMap<Integer, String>();
-        for (int key : keys) tree.put(key, "value " + key);
-        var frozen = FrozenMap.of(tree);
+    @Test
+    void aMapIsTheTreeItWasMadeOf() {
+        forAll((keys, asked) -> {
+            var tree = new TreeMap<Integer, String>();
+            for (int key : keys) tree.put(key, "value " + key);
+            var frozen = FrozenMap.of(tree);
 
-        assertThat(frozen).isEqualTo(tree).hasSize(tree.size());
-        assertThat(List.copyOf(frozen.entrySet())).isEqualTo(List.copyOf(tree.entrySet()));
-        assertThat(frozen.get(asked)).isEqualTo(tree.get(asked));
-        assertThat(frozen.containsKey(asked)).isEqualTo(tree.containsKey(asked));
-        if (!tree.isEmpty())
-            assertThat(List.of(frozen.firstKey(), frozen.lastKey())).containsExactly(tree.firstKey(), tree.lastKey());
+            assertThat(frozen).isEqualTo(tree).hasSize(tree.size());
+            assertThat(List.copyOf(frozen.entrySet())).isEqualTo(List.copyOf(tree.entrySet()));
+            assertThat(frozen.get(asked)).isEqualTo(tree.get(asked));
+            assertThat(frozen.containsKey(asked)).isEqualTo(tree.containsKey(asked));
+            if (!tree.isEmpty())
+                assertThat(List.of(frozen.firstKey(), frozen.lastKey())).containsExactly(tree.firstKey(),
+                        tree.lastKey());
+        });
     }
 
-    @Property(seed = "1")
-    void anEntryIsReplacedOrFindsItsPlace(@ForAll List<@IntRange(max = 20) Integer> keys,
-            @ForAll @IntRange(max = 20) int put) {
-        var tree = new TreeMap<Integer, String>();
-        for (int key : keys) tree.put(key, "value " + key);
-        SortedMap<Integer, String> before = FrozenMap.of(tree);
-        var kept = new TreeMap<>(before);
-        var after = FrozenMap.with(before, put, "another");
-        tree.put(put, "another");
+    @Test
+    void anEntryIsReplacedOrFindsItsPlace() {
+        forAll((keys, put) -> {
+            var tree = new TreeMap<Integer, String>();
+            for (int key : keys) tree.put(key, "value " + key);
+            SortedMap<Integer, String> before = FrozenMap.of(tree);
+            var kept = new TreeMap<>(before);
+            var after = FrozenMap.with(before, put, "another");
+            tree.put(put, "another");
 
-        assertThat(List.copyOf(after.entrySet())).isEqualTo(List.copyOf(tree.entrySet()));
-        assertThat(before).isEqualTo(kept);
+            assertThat(List.copyOf(after.entrySet())).isEqualTo(List.copyOf(tree.entrySet()));
+            assertThat(before).isEqualTo(kept);
+        });
     }
 
-    @Property(seed = "1")
-    void aSetIsTheTreeItWasMadeOf(@ForAll List<@IntRange(max = 20) Integer> elements,
-            @ForAll @IntRange(max = 20) int asked) {
-        var tree = new TreeSet<>(elements);
-        var frozen = FrozenSet.of(tree);
+    @Test
+    void aSetIsTheTreeItWasMadeOf() {
+        forAll((elements, asked) -> {
+            var tree = new TreeSet<>(elements);
+            var frozen = FrozenSet.of(tree);
 
-        assertThat(frozen).isEqualTo(tree);
-        assertThat(List.copyOf(frozen)).isEqualTo(List.copyOf(tree));
-        assertThat(frozen.contains(asked)).isEqualTo(tree.contains(asked));
-        if (!tree.isEmpty())
-            assertThat(List.of(frozen.first(), frozen.last())).containsExactly(tree.first(), tree.last());
+            assertThat(frozen).isEqualTo(tree);
+            assertThat(List.copyOf(frozen)).isEqualTo(List.copyOf(tree));
+            assertThat(frozen.contains(asked)).isEqualTo(tree.contains(asked));
+            if (!tree.isEmpty())
+                assertThat(List.of(frozen.first(), frozen.last())).containsExactly(tree.first(), tree.last());
 
-        var more = FrozenSet.with(frozen, asked);
-        assertThat(frozen).isEqualTo(tree);
-        tree.add(asked);
-        assertThat(List.copyOf(more)).isEqualTo(List.copyOf(tree));
+            var more = FrozenSet.with(frozen, asked);
+            assertThat(frozen).isEqualTo(tree);
+            tree.add(asked);
+            assertThat(List.copyOf(more)).isEqualTo(List.copyOf(tree));
+        });
     }
 
     @Test
@@ -82,5 +86,16 @@ final class FrozenTest {
         assertThatThrownBy(() -> map.headMap(1)).hasMessageContaining("no views");
         assertThatThrownBy(() -> set.tailSet(1)).hasMessageContaining("no views");
         assertThatThrownBy(() -> FrozenSet.empty().iterator().next()).isInstanceOf(NoSuchElementException.class);
+    }
+
+    /** Up to 40 numbers and one more, from so few that they often repeat. Each run draws the same ones. */
+    private static void forAll(BiConsumer<List<Integer>, Integer> property) {
+        var random = new Random(1);
+        for (int i = 0; i < 1000; i++) {
+            var numbers = random.ints(i % 41, 0, 21).boxed().toList();
+            int other = random.nextInt(21);
+            assertThatCode(() -> property.accept(numbers, other)).as("%s and %d", numbers, other)
+                    .doesNotThrowAnyException();
+        }
     }
 }

@@ -113,7 +113,7 @@ final class Workshop implements AutoCloseable {
     private Answer askProcess(Net net, Set<String> modules, String rule, boolean brief) throws IOException {
         var twin = home.resolve("twin");
         var command = new ArrayList<>(List.of(Path.of(System.getProperty("java.home"), "bin", "java").toString(),
-                "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx1g", "-Djqwik.database=" + home.resolve("jqwik"),
+                "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx1g",
                 "-cp", home.resolve("classes") + ":" + System.getProperty("java.class.path")));
         command.addAll(net.command(modules, rule, Files.exists(twin) ? twin : program, brief));
         long start = System.nanoTime();
