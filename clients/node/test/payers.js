@@ -2,11 +2,13 @@
 import { createInterface } from 'node:readline';
 import { PrismaPg } from '@prisma/adapter-pg';
 import { PrismaClient } from '@prisma/client';
+import postgres from '@prisma/orm-postgres/runtime';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import Knex from 'knex';
 import { Kysely, PostgresDialect } from 'kysely';
 import pg from 'pg';
 import { Pool } from 'pg-replica-pool';
+import { contract } from './contract.js';
 
 const PATIENCE_MILLIS = 600_000;
 
@@ -18,7 +20,7 @@ function newPool() {
 
 const newKnex = () => Knex({ client: 'pg', connectionPool: newPool(), log: { warn: console.error } });
 const newKysely = () => new Kysely({ dialect: new PostgresDialect({ pool: newPool() }) });
-const newPrisma = () =>
+const newPrisma7 = () =>
     new PrismaClient({
         adapter: new PrismaPg(newPool()),
         transactionOptions: { timeout: PATIENCE_MILLIS, maxWait: PATIENCE_MILLIS },
@@ -88,27 +90,33 @@ const ways = {
         const db = drizzle({ client: newPool() });
         return (id) => db.transaction((tx) => tx.execute(`INSERT INTO payments VALUES ('${id}')`));
     },
-    'Prisma.callback'() {
-        const prisma = newPrisma();
+    Prisma() {
+        const prisma = postgres({ contract, pg: newPool() });
+        return (id) => prisma.transaction((tx) => tx.orm.public.Payment.create({ id }));
+    },
+    'Prisma7.callback'() {
+        const prisma = newPrisma7();
         return (id) => prisma.$transaction((tx) => tx.payments.create({ data: { id } }));
     },
-    'Prisma.batch'() {
-        const prisma = newPrisma();
+    'Prisma7.batch'() {
+        const prisma = newPrisma7();
         return (id) =>
             prisma.$transaction([
                 prisma.payments.create({ data: { id } }),
                 prisma.receipts.create({ data: { payment: id } }),
             ]);
     },
-    'Prisma.nested'() {
-        const prisma = newPrisma();
+    'Prisma7.nested'() {
+        const prisma = newPrisma7();
         return (id) => prisma.payments.create({ data: { id, receipts: { create: {} } } });
     },
 };
 
 /** @type {(error: any) => string} Drizzle and Prisma wrap the pool's error. */
-const stateOf = (error) =>
-    error.code === 'P2034' ? '40001' : (error.code ?? error.cause?.originalCode ?? error.cause?.code);
+function stateOf(error) {
+    if (error.code === 'RUNTIME.TRANSACTION_COMMIT_FAILED') return error.cause.sqlState;
+    return error.code === 'P2034' ? '40001' : (error.code ?? error.cause?.originalCode ?? error.cause?.code);
+}
 
 const payers = new Map(Object.entries(ways).map(([name, begin]) => [name, begin()]));
 console.log('payers', ...payers.keys());

@@ -3,10 +3,12 @@
 import { setTimeout } from 'node:timers/promises';
 import { PrismaPg } from '@prisma/adapter-pg';
 import { PrismaClient } from '@prisma/client';
+import postgres from '@prisma/orm-postgres/runtime';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import Knex from 'knex';
 import { Kysely, PostgresDialect } from 'kysely';
 import { Pool } from 'pg-replica-pool';
+import { contract } from './contract.js';
 
 const url = process.env.CLUSTER_URL;
 
@@ -33,8 +35,12 @@ const writers = {
         return () => db.transaction((tx) => tx.execute("INSERT INTO followed (client) VALUES ('drizzle')"));
     },
     prisma(pool) {
+        const prisma = postgres({ contract, pg: pool });
+        return () => prisma.transaction((tx) => tx.orm.public.Followed.create({ client: 'prisma' }));
+    },
+    prisma7(pool) {
         const prisma = new PrismaClient({ adapter: new PrismaPg(pool) });
-        return () => prisma.$transaction((tx) => tx.followed.create({ data: { client: 'prisma' } }));
+        return () => prisma.$transaction((tx) => tx.followed.create({ data: { client: 'prisma7' } }));
     },
 };
 

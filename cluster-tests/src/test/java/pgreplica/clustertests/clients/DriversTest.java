@@ -42,6 +42,8 @@ class DriversTest {
             assertThat(Files.readAllLines(CLIENTS.resolve(source.getValue())).stream().map(String::strip))
                     .containsAll(Recipe.blocksIn(page, source.getKey()).getFirst());
         }
+        assertThat(Files.readAllLines(CLIENTS.resolve("node/test/writers.js")).stream().map(String::strip))
+                .containsAll(Recipe.blocksIn("clients.md", "Node.js").get(1));
         assertThat(Files.readAllLines(CLIENTS.resolve("node/test/commits.test.js")).stream().map(String::strip))
                 .containsAll(Recipe.blocksIn(Payers.PAGE, "Node.js").getFirst());
         assertThat(Files.readAllLines(CLIENTS.resolve("node/test/payers.js")).stream().map(String::strip))

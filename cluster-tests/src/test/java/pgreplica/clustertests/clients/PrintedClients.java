@@ -206,7 +206,7 @@ public final class PrintedClients implements AutoCloseable {
     private void startWithNodePool() throws IOException {
         if (NODE == null) return;
         client("pg", "env", urlFor("node"), "node", NODE + "/test/writers.js");
-        names.addAll(List.of("knex", "kysely", "drizzle", "prisma"));
+        names.addAll(List.of("knex", "kysely", "drizzle", "prisma", "prisma7"));
     }
 
     private void postgresJs() throws IOException {
