@@ -17,11 +17,12 @@ help() {
 ./dev test --changed             what your change can break
 ./dev test                       unit tests, a simulation, real failovers
 ./dev test-more                  the rest of what CI runs
-./dev release-tests              what a release needs besides CI; resumable
+./dev release-tests              for a release, besides CI: what guards data
+./dev release-tests-more         for a release: speed, clients and packages
 ./dev prove [--minutes=N]        long loops, fresh seeds, planted bugs
 
 On two cores, test takes about 4 minutes after the build. With test-more it
-takes 15 to 35 minutes. release-tests takes 3 hours, prove its budget.
+takes 15 to 35 minutes. The two release commands take 3 hours together.
 
 ./dev help --all                 all commands and options
 END
@@ -37,7 +38,8 @@ Options:
                                    How: --pg N, --layout=three|five|witness|priority-0, --long-loops
 ./dev test --pg 15,17,18           test-more, with all cluster tests on each of these versions
 ./dev lint java|c|shell            all sources of a language
-./dev release-tests [DIRECTORY...] --list the stages, only --prepare the machine, or run --only=PATTERN
+./dev release-tests [DIRECTORY...] --list the stages, only --prepare the machine, or run --only=PATTERN;
+                                   release-tests-more takes the same
 ./dev prove                        --list the stages, or give them --seed=N
 PGREPLICA_TIMEOUT_SCALE=N          multiplies the deadlines of the cluster tests, for a slow machine
 PGREPLICA_SEED=N                   the seed of cluster tests, the codec's properties and the fuzzer; 1 by default

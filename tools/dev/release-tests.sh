@@ -18,8 +18,10 @@ prepare_release_tests() {
     build_for $SUPPORTED
 }
 
+# $1 is the function with the stages, and $2... the command of ./dev with its arguments.
 release_tests() {
-    local argument directories=() only='' action=run
+    local stages=$1 name=$2 argument directories=() only='' action=run
+    shift 2
     # shellcheck disable=SC2034 # For build_former_releases and name_former_releases.
     RELEASES=("${RELEASES_OF_RELEASE_TESTS[@]}")
     for argument in "$@"; do
@@ -28,21 +30,21 @@ release_tests() {
             --list | --prepare) action=$argument ;;
             *)
                 [[ -d $argument && $argument != *[[:space:]]* ]] ||
-                    die "release-tests takes --list, --prepare, --only=PATTERN and directories without a space in" \
+                    die "$name takes --list, --prepare, --only=PATTERN and directories without a space in" \
                         "their path, and \"$argument\" is none of these"
                 directories+=("$argument")
                 ;;
         esac
     done
     if [ "$action" = --list ]; then
-        LISTING=show stages_of_release "${directories[@]}"
+        LISTING=show "$stages" "${directories[@]}"
         return
     fi
     [[ $action != run || -z $(git status --porcelain) ]] ||
         die "results are kept for a commit: commit your changes first"
     need_java
     need_c
-    homes_in_memory release-tests "$@"
+    homes_in_memory "$name" "$@"
     [ -n "$only" ] || prepare_release_tests
     [ "$action" = run ] || return 0
     # From here on no Java is compiled that another stage runs.
@@ -52,5 +54,6 @@ release_tests() {
     SECONDS=0
     export PGREPLICA_SEED=1 PGREPLICA_SKIPS=release
     name_former_releases
-    LOGS=$BUILD/release-tests run_remembered "$only" stages_of_release "${directories[@]}"
+    LOGS=$BUILD/release-tests run_remembered "$only" "$stages" "${directories[@]}"
+    [ "$name" != release-tests ] || echo "A release also needs ./dev release-tests-more."
 }

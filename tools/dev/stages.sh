@@ -99,13 +99,13 @@ run_stages() {
     return "$failed"
 }
 
-# Runs those stages of the function $2... that match the regular expression $1 and have no result for the committed
-# files, also after a failure. Ends with a row for each.
+# Runs those stages of the function $2... that match the regular expression $1 and have no result for their committed
+# inputs, also after a failure. Ends with a row for each.
 run_remembered() {
-    local ONLY=$1 LOGS=$LOGS command files failed=0
-    LOGS+=/$(git rev-parse --short=12 'HEAD^{tree}')
+    local ONLY=$1 command files failed=0
     plan_stages "${@:2}"
     [ ${#STAGES[@]} != 0 ] || die "no stage matches \"$ONLY\". The stages are:$(printf '\n    %s' "${ALL_STAGES[@]}")"
+    for command in "${STAGES[@]}"; do forget_outdated "$command"; done
     make_stages 0 --ignore-errors
     printf '\nThis run took %d s. The results are in %s.\n' "$SECONDS" "${LOGS#"$ROOT/"}"
     for command in "${STAGES[@]}"; do
@@ -120,6 +120,6 @@ run_remembered() {
     done
     echo "stages: $((${#STAGES[@]} - failed)) passed, $failed failed"
     [ ${#STAGES[@]} = ${#ALL_STAGES[@]} ] ||
-        echo "That is ${#STAGES[@]} of the ${#ALL_STAGES[@]} stages that a release needs."
+        echo "That is ${#STAGES[@]} of the ${#ALL_STAGES[@]} stages of this command."
     [ "$failed" = 0 ]
 }
