@@ -4,22 +4,29 @@
 # The directory for tools from conda-forge with the name $1.
 place_for() { if [[ $EUID = 0 || -e $SERVERS/$1/fetched ]]; then echo "$SERVERS/$1"; else echo "$BUILD/$1"; fi; }
 
-# Sets PYTHON to one that has the drivers, the frameworks and the linters, or fails. Debian has no ruff.
+# Sets PYTHON to one that has the drivers and the frameworks, or fails.
 need_python() {
     PYTHON=$(place_for python)/bin/python
     export PYTHONDONTWRITEBYTECODE=1 RUFF_NO_CACHE=true
     from_conda_forge "${PYTHON%/bin/*}" python=3.13 psycopg psycopg-pool psycopg2 types-psycopg2 asyncpg=0.31 \
-        sqlalchemy greenlet django gevent pytest pip setuptools ruff=0.16 mypy=1.20
+        sqlalchemy greenlet django gevent pytest pip setuptools
+}
+
+# The same, and sets LINTERS to the directory of ruff and mypy, which Debian lacks or has too old. They have an
+# environment of their own, so that they and the drivers need not be built for the same Python.
+need_python_linters() {
+    LINTERS=$(place_for python-linters)/bin
+    need_python && from_conda_forge "${LINTERS%/bin}" ruff=0.16 mypy=2.3
 }
 
 # The recipes from before the library are left as they are.
 ruff() {
-    (cd clients/python && "$PYTHON" -m ruff "$@" --config pyproject.toml --quiet . ../recipes/with_django_pool.py)
+    (cd clients/python && "$LINTERS/ruff" "$@" --config pyproject.toml --quiet . ../recipes/with_django_pool.py)
 }
 
 lint_python() {
-    ruff format --diff && ruff check &&
-        (cd clients/python && nice "$PYTHON" -m mypy --cache-dir "$BUILD/mypy" --no-error-summary)
+    ruff format --diff && ruff check && (cd clients/python &&
+        nice "$LINTERS/mypy" --python-executable "$PYTHON" --cache-dir "$BUILD/mypy" --no-error-summary)
 }
 
 # $@: the command that runs a Python.
@@ -95,7 +102,7 @@ install_go_library() (
 # $1 is "write" or "check"; then the files that ./dev format or ./dev lint was given.
 check_libraries() {
     if [[ $# = 1 || " ${*:2}" =~ \ (\./)?clients/(python|recipes) ]]; then
-        if ! need_python; then
+        if ! need_python_linters; then
             say "NOT TESTED: the format of clients/python, without micromamba, mamba or conda"
         elif [ "$1" = write ]; then
             ruff format
@@ -115,7 +122,7 @@ check_libraries() {
 }
 
 libraries() {
-    if need_python; then
+    if need_python_linters; then
         lint_python || die "lint of clients/python found what is above. ./dev format mends what is about the format"
         test_python "$PYTHON"
     else
