@@ -6,11 +6,7 @@ import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.regex.Pattern;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -26,8 +22,6 @@ import pgreplica.harness.wire.Session;
 /** The manual, the demo and connection_string() print the strings that ClientRecipesTest takes through a lost host. */
 @Tag("cluster")
 class ConnectionStringTest {
-    private static final Path DOCS = Path.of(System.getProperty("user.dir")).resolveSibling("docs");
-
     private static String recipe(String heading, int block) throws IOException {
         return String.join("\n", Recipe.blocksIn("clients.md", heading).get(block));
     }
@@ -36,23 +30,8 @@ class ConnectionStringTest {
         return String.join("\n", Recipe.blocksIn(PrintedClients.JAVA_README, heading).get(block));
     }
 
-    private static String parameters() throws IOException {
+    static String parameters() throws IOException {
         return recipe("libpq: psql, psycopg", 0).replaceAll(".*\\?", "?");
-    }
-
-    @Test
-    @Guards(P11)
-    void everyPrintedStringHasTheTimeouts() throws IOException {
-        var lines = new ArrayList<>(Files.readAllLines(DOCS.resolveSibling("README.md")));
-        try (var pages = Files.newDirectoryStream(DOCS, "*.md")) {
-            for (var page : pages) lines.addAll(Files.readAllLines(page));
-        }
-        var parameters = parameters();
-        assertThat(lines)
-                .filteredOn(Pattern.compile("(?<!jdbc:)postgres(ql)?://(?!app@(proxy|10.0.0.100))").asPredicate())
-                .hasSizeGreaterThan(6).allSatisfy(line -> assertThat(line).contains(parameters));
-        assertThat(lines).filteredOn(Pattern.compile("host=.*target_session_attrs").asPredicate()).isNotEmpty()
-                .allSatisfy(line -> assertThat(line).contains("tcp_user_timeout", "keepalives_idle"));
     }
 
     @Test
