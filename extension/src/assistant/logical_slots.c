@@ -172,14 +172,14 @@ keep_name_taken(char *entry, bool own)
 static bool
 reader_can_be_past(XLogRecPtr fork, TimeLineID timeline)
 {
-	PgrTable history;
+	PgrTable forks;
 
 	if (pgr_shutdown_record_end() == fork)
 		return false;
-	if (GetConfigOption(PGR_SLOT_EXTENSION_SETTING, true, false) == NULL && pgr_table_find("history", &history))
-		for (int row = 0; row < history.n_rows; row++)
-			if (atoi(pgr_table_value(&history, row, "timeline")) == timeline)
-				return strstr(pgr_table_value(&history, row, "reason"), "no data loss") == NULL;
+	if (GetConfigOption(PGR_SLOT_EXTENSION_SETTING, true, false) == NULL && pgr_table_find("forks", &forks))
+		for (int row = 0; row < forks.n_rows; row++)
+			if (atoi(pgr_table_value(&forks, row, "timeline")) == timeline)
+				return strcmp(pgr_table_value(&forks, row, "kept_confirmed"), "true") != 0;
 	return true;
 }
 

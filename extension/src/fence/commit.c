@@ -18,11 +18,13 @@
 #include "access/transam.h"
 #include "access/xact.h"
 #include "access/xlog.h"
+#include "catalog/pg_user_mapping_d.h"
 #include "executor/instrument.h"
 #include "miscadmin.h"
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
 #include "replication/walsender_private.h"
+#include "storage/lock.h"
 #include "utils/guc.h"
 
 #include "base/hot.h"
@@ -214,6 +216,25 @@ waits_by_hand(void)
 }
 
 /*
+ * Where an application has made one weaker commit, the next may come at any time.  Those of set() are exceptions, and
+ * are known by its lock.
+ */
+static void
+count_weaker_commit(void)
+{
+	LOCKTAG mappings;
+	uint64 until = PG_UINT64_MAX;
+
+	pg_atomic_fetch_add_u64(&pgr_fence->weaker_commits, 1);
+	if (pg_atomic_read_u64(&pgr_fence->weaker_until) == until)
+		return;
+	SET_LOCKTAG_RELATION(mappings, MyDatabaseId, UserMappingRelationId);
+	if (LockHeldByMe(&mappings, ShareUpdateExclusiveLock PGR_SINCE_17(, false)))
+		until = XactLastCommitEnd;
+	pg_atomic_write_u64(&pgr_fence->weaker_until, until);
+}
+
+/*
  * must_be_confirmed
  *		Whether the quorum decides is read after the flush, behind a barrier.
  *		The node worker sets it, and then reads the flush position: a commit
@@ -231,7 +252,7 @@ must_be_confirmed(void)
 	{
 		if (!is_weaker() || !pgr_allow_weaker_commit)
 			return true;
-		pg_atomic_fetch_add_u64(&pgr_fence->weaker_commits, 1);
+		count_weaker_commit();
 	}
 	else if (!waits_by_hand())
 		return false;

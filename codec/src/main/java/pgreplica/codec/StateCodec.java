@@ -261,6 +261,7 @@ final class StateCodec {
         out.bool(server.writes().diskLoaded());
         Words.writeTimeline(out, server.commits().timeline());
         Words.writeLsn(out, server.commits().end());
+        out.bool(server.commits().weaker());
         Words.writeLsn(out, server.told().floor());
         out.i64(server.told().floorAtMillis());
         out.bool(server.told().identity());

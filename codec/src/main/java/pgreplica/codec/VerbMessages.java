@@ -72,8 +72,11 @@ final class VerbMessages {
                 request(out, NO_ID, "overloaded", List.of(Long.toString(silence), Long.toString(millis)));
             case PeerMessage.AnswersLate(var millis) ->
                 request(out, NO_ID, "answers_late", List.of(Long.toString(millis)));
-            case PeerMessage.CommitsEnd(var timeline, var end) ->
-                request(out, NO_ID, "commits_end", List.of(timeline.toString(), Long.toString(end.value())));
+            case PeerMessage.CommitsEnd(var timeline, var end, var weaker) -> {
+                words.addAll(List.of(timeline.toString(), Long.toString(end.value())));
+                if (weaker) words.add("weaker");
+                request(out, NO_ID, "commits_end", words);
+            }
             case PeerMessage.LossAccepted(var term) -> request(out, NO_ID, "loss_accepted", List.of(term.toString()));
             case PeerMessage.WaitIsOver(var term) -> request(out, NO_ID, "wait_is_over", List.of(term.toString()));
             case PeerMessage.LogInAgain() -> request(out, NO_ID, "log_in_again", words);
@@ -117,8 +120,8 @@ final class VerbMessages {
             case "overloaded" ->
                 new PeerMessage.Overloaded(Words.number(word(words, 0), 10), Words.number(word(words, 1), 10));
             case "answers_late" -> new PeerMessage.AnswersLate(Words.number(word(words, 0), 10));
-            case "commits_end" ->
-                new PeerMessage.CommitsEnd(Words.timeline(word(words, 0)), new Lsn(Words.number(word(words, 1), 10)));
+            case "commits_end" -> new PeerMessage.CommitsEnd(Words.timeline(word(words, 0)),
+                    new Lsn(Words.number(word(words, 1), 10)), words.contains("weaker"));
             case "loss_accepted" -> new PeerMessage.LossAccepted(new Term(Words.number(word(words, 0), 10)));
             case "wait_is_over" -> new PeerMessage.WaitIsOver(new Term(Words.number(word(words, 0), 10)));
             case "log_in_again" -> new PeerMessage.LogInAgain();

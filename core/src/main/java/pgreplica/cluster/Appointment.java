@@ -19,6 +19,13 @@ import pgreplica.base.Timeline;
  */
 public record Appointment(long index, Term term, NodeId node, Timeline timeline, Timeline parent,
         Optional<Lsn> fork, String collation, long atMillis, String why) {
+    /** The clause of a reason that says that only commits which skipped the quorum can have been lost. */
+    public static final String ALLOWED_WEAKER_COMMITS = " allowed weaker commits";
+
+    /** Whether this primary began with all WAL that a quorum had confirmed. Only the words of the reason store that. */
+    public boolean keptConfirmedWal() {
+        return why.contains("no data loss") || why.contains(ALLOWED_WEAKER_COMMITS);
+    }
 
     Appointment withFork(Timeline realParent, Lsn position) {
         return new Appointment(index, term, node, timeline, realParent, Optional.of(position), collation, atMillis,

@@ -42,7 +42,7 @@ public record Observation(
      * Conditions under which a position must not be trusted (safety rule A9), or the server is not healthy (P13).
      *
      * @param rebuiltStandby   the data is a base backup that an operator has set up as a standby
-     * @param weakerCommits    since the server started, {@code allow_weaker_commit} has let a commit skip the quorum
+     * @param weakerCommits    {@code allow_weaker_commit} is on, or has let a commit skip the quorum since the start
      * @param restored         the server recovers from an archive, as an operator has asked it to
      * @param upgraded         the server has started with data that {@code pg_replica_upgrade} has just made
      * @param keepsData        it is a standby whose data was in use, and {@code join()} was called without discard

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P12;
+import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.harness.Await.LIMIT;
 
 import java.util.function.Consumer;
@@ -50,6 +51,37 @@ class IncidentTest {
             primary.awaitLog("is the new primary", mark, LIMIT);
             assertThat(cluster.awaitPrimary().sql("select cause from pg_replica.history()").column(0))
                     .containsExactly("founding", "stop", "crash");
+        }
+    }
+
+    /** Only one session has the setting. The weaker commit that set() makes for itself does not count. */
+    @Test
+    @Guards(P3)
+    void weakerCommitsMayHaveBeenLost() {
+        try (var cluster = Cluster.of(3).start()) {
+            var first = cluster.awaitWhole().awaitPrimary();
+            first.sql("create extension if not exists pg_replica");
+            first.sql("call pg_replica.set('pg_replica.sync_mode', 'quorum')");
+            assertThat(first.sql("select weaker_commits > 0 from pg_replica.status()").single()).isEqualTo("t");
+            awaitLastCommitKnown(cluster, first);
+            change(cluster, Node::kill, "crash", "no data loss.*").start();
+
+            var second = cluster.awaitWhole().awaitPrimary();
+            second.sql("set pg_replica.allow_weaker_commit = on; set synchronous_commit = off; create table weak ()");
+            awaitLastCommitKnown(cluster, second);
+            change(cluster, Node::kill, "crash", "the data loss is not known: " + second + " allowed weaker commits");
+        }
+    }
+
+    /** The word of the last commit travels with the primary's position. */
+    private static void awaitLastCommitKnown(Cluster cluster, Node primary) {
+        for (int round = 0; round < 2; round++) {
+            primary.sql("select pg_logical_emit_message(true, '', '')");
+            String known = "select replayed_lsn >= '" + primary.sql("select pg_current_wal_lsn()").single()
+                    + "' from pg_replica.members() where node = '" + primary + "'";
+            for (var standby : cluster.others(primary))
+                Await.condition(standby + " has heard of the commit", LIMIT,
+                        () -> standby.sql(known).single().equals("t"), cluster::describe);
         }
     }
 

@@ -85,6 +85,13 @@ public final class Quorum {
         return turn.cluster.sync().waits() || turn.syncing.demanded();
     }
 
+    /** Whether the last primary may have acknowledged commits without the quorum ({@code allow_weaker_commit}). */
+    public static boolean mayBeSkipped(Turn turn) {
+        var heard = turn.server.commits();
+        return turn.observed.flags().weakerCommits() || heard.weaker()
+                && turn.cluster.lastServing().filter(last -> last.timeline().equals(heard.timeline())).isPresent();
+    }
+
     private static boolean isTargetInForce(Turn turn) {
         var target = turn.syncing.target();
         return target.isPresent() && isInForce(turn, target.get());

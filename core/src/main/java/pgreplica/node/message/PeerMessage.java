@@ -91,12 +91,22 @@ public sealed interface PeerMessage {
     /** The sender, a standby, lacks CPU time or is about to wait for its disk. It may be silent for about so long. */
     record AnswersLate(long millis) implements PeerMessage {}
 
-    /** No commit of this timeline's primary lies beyond {@code end}, as far as the sender has heard. */
-    record CommitsEnd(Timeline timeline, Lsn end) implements PeerMessage {
+    /**
+     * No commit of this timeline's primary lies beyond {@code end}, as far as the sender has heard.
+     *
+     * @param weaker that primary lets commits skip the quorum ({@code allow_weaker_commit})
+     */
+    record CommitsEnd(Timeline timeline, Lsn end, boolean weaker) implements PeerMessage {
         public static final CommitsEnd UNKNOWN = new CommitsEnd(Timeline.NONE, Lsn.ZERO);
 
+        public CommitsEnd(Timeline timeline, Lsn end) {
+            this(timeline, end, false);
+        }
+
+        /** A weaker commit may be known before its WAL is flushed. */
         public boolean isAfter(CommitsEnd other) {
-            return timeline.equals(other.timeline) ? end.isAfter(other.end) : timeline.isAfter(other.timeline);
+            if (!timeline.equals(other.timeline)) return timeline.isAfter(other.timeline);
+            return end.equals(other.end) ? weaker && !other.weaker : end.isAfter(other.end);
         }
     }
 

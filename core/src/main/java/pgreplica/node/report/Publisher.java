@@ -273,15 +273,16 @@ public final class Publisher {
                 List.copyOf(rows));
     }
 
-    /** For the archive's history files of timelines that were used and given up. */
+    /** For the archive's history files of timelines that were used and given up, and for logical readers. */
     private static Action.Table forks(Turn turn) {
         var rows = new ArrayList<List<String>>();
         for (var appointment : turn.cluster.appointments()) {
             if (appointment.fork().isEmpty()) continue;
             rows.add(List.of(number(appointment.timeline()), number(appointment.parent()),
-                    lsn(appointment.fork().get())));
+                    lsn(appointment.fork().get()), Boolean.toString(appointment.keptConfirmedWal())));
         }
-        return new Action.Table("forks", List.of("timeline", "parent", "fork_lsn"), List.copyOf(rows));
+        return new Action.Table("forks", List.of("timeline", "parent", "fork_lsn", "kept_confirmed"),
+                List.copyOf(rows));
     }
 
     private static Action.Table rules(Turn turn) {

@@ -108,10 +108,14 @@ final class Verdicts {
         }
         String unknown = turn.self() + " cannot tell, because " + primary.get() + " has sent no verdict yet.";
         return new Verdict.Words(primary.get() + " is the primary" + but,
-                turn.raft.isLeader() ? redundancy.outlook() : unknown,
-                turn.cluster.sync().waits() ? "Commits are synchronous, so a failover loses none that was acknowledged."
-                        : "Commits wait for no standby, so a failover can lose the newest ones.",
-                Texts.list(advice, " "));
+                turn.raft.isLeader() ? redundancy.outlook() : unknown, loss(turn), Texts.list(advice, " "));
+    }
+
+    private static String loss(Turn turn) {
+        if (!turn.cluster.sync().waits()) return "Commits wait for no standby, so a failover can lose the newest ones.";
+        return Quorum.mayBeSkipped(turn)
+                ? "pg_replica.allow_weaker_commit lets commits skip the standbys, so a failover can lose such commits."
+                : "Commits are synchronous, so a failover loses none that was acknowledged.";
     }
 
     /** Only a node that reaches the leader knows that there is no primary. One may run behind a network partition. */
