@@ -270,6 +270,7 @@ pgr_event_other_seen(PgrWriter *to, const PgrOtherCluster *seen)
 	pgr_put_u8(to, !seen->reached && seen->may_have_primary);
 	pgr_put_u8(to, !seen->reached && seen->standbys.still_stream);
 	pgr_put_u8(to, !seen->reached && seen->standbys.follow);
+	pgr_put_u8(to, seen->awaited);
 }
 
 static inline void

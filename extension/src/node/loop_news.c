@@ -21,6 +21,7 @@
 #include "receiver/failover_slots.h"
 #include "receiver/hold.h"
 #include "restart/restart.h"
+#include "settings/settings.h"
 #include "state/findings.h"
 
 #define LOGICAL_SLOTS_EVERY_MS 200
@@ -53,6 +54,9 @@ pgr_loop_tell_other_cluster(PgrLoop *loop)
 	PgrReplayed here = {loop->seen.system_identifier,
 						loop->seen.phase == PGR_POSTGRES_PRIMARY ? 0 : loop->seen.timeline, loop->seen.replayed_lsn};
 
+	/* The core must know that there is another site before it is elected, however late the assistant starts. */
+	if (!loop->child && loop->other_cluster == 0 && pgr_other_cluster[0] != '\0')
+		pgr_other_named(pgr_other_cluster);
 	if (!loop->child)
 		pgr_other_note_own_primary(pg_atomic_read_u64(&pgr_worker->primary_lsn) != 0);
 	if (loop->child || loop->broken || !pgr_other_seen(here, &loop->other_cluster, &seen))

@@ -12,11 +12,13 @@
 #include "storage/spin.h"
 
 #include "base/clock.h"
+#include "base/files.h"
 #include "base/text.h"
 #include "remote/conninfo.h"
 #include "remote/other_cluster.h"
 #include "remote/other_servers.h"
 #include "remote/query.h"
+#include "settings/settings.h"
 #include "state/node_table.h"
 #include "state/published_tables.h"
 #include "state/shared_memory.h"
@@ -32,6 +34,8 @@
 #define CONNECT_WITHIN_MS 60000
 #define ANSWER_WITHIN_MS 4000
 #define SAMPLE_BYTES 4096
+/* In the state directory: the servers that were listed when one last answered, each between two line ends. */
+#define ANSWERED_FILE "other_site"
 
 typedef struct PgrOtherShared
 {
@@ -453,6 +457,33 @@ pause_after(const PgrOtherCluster *seen)
 		pg_usleep(STEP_MS * 1000L);
 }
 
+/*
+ * has_ever_answered
+ *		Whether the listed site has, also before a restart; "answers" says that it does now.  It stays the same site
+ *		while one of its servers stays in the list.
+ */
+static bool
+has_ever_answered(bool answers)
+{
+	char path[MAXPGPATH], noted[2 * PGR_CONNINFO_SIZE], listed[sizeof(noted)] = "\n";
+	PgrOtherServer server;
+	bool known = answers;
+
+	snprintf(path, sizeof(path), "%s/" ANSWERED_FILE, pgr_state_dir);
+	(void) pgr_file_read_start(path, noted, sizeof(noted));
+	for (int i = 0; pgr_other_server(i, &server); i++)
+	{
+		const char *line = listed + strlen(listed) - 1;
+
+		strlcat(listed, server.name, sizeof(listed));
+		strlcat(listed, "\n", sizeof(listed));
+		known = known || strstr(noted, line) != NULL;
+	}
+	if (answers && strcmp(noted, listed) != 0)
+		(void) pgr_file_write(path, listed, strlen(listed));
+	return known;
+}
+
 void
 pgr_other_loop(void)
 {
@@ -464,6 +495,12 @@ pgr_other_loop(void)
 	seen = shared->seen;
 	SpinLockRelease(&shared->mutex);
 	pgr_conninfo_forget_environment();
+	/* The first look can take longer than a new leader waits for it. */
+	if (seen.words[0] == '\0')
+	{
+		seen.awaited = has_ever_answered(false);
+		tell(&seen);
+	}
 	while (how_often_named() == looks_at)
 	{
 		bool was_connected = query.connection != NULL;
@@ -476,6 +513,8 @@ pgr_other_loop(void)
 			take_problem(&seen, query.problem);
 			pgr_query_close(&query);
 		}
+		seen.awaited = has_ever_answered(seen.reached || query.outcome == PGR_OUTCOME_STANDBY) && !seen.reached &&
+					   !seen.standbys.one_follows;
 		tell(&seen);
 		/* A lost connection says nothing of the other servers, and promote_cluster() may wait to hear of them. */
 		if (!was_connected || query.connection != NULL)

@@ -30,6 +30,7 @@ typedef struct PgrOtherStandbys
 {
 	bool still_stream;	  /* one of them streams, so a primary may run */
 	bool follow;		  /* at least half of the listed servers say that their cluster follows another one */
+	bool one_follows;	  /* at least one does */
 	char own_cluster[64]; /* given by the caller: servers with this cluster ID do not count for that */
 } PgrOtherStandbys;
 
@@ -38,6 +39,7 @@ typedef struct PgrOtherCluster
 	bool reached;		   /* a primary that accepts writes has answered */
 	bool may_have_primary; /* if none has: the answers of its servers do not rule one out */
 	bool silent;		   /* each of its servers was tried anew, and none has accepted or refused the login */
+	bool awaited;		   /* it has answered at some time, but now neither a primary nor a follower there does */
 	PgrOtherStandbys standbys;
 	char words[PGR_OTHER_WORDS_SIZE];
 	uint64 system_identifier;

@@ -281,8 +281,11 @@ find_primary(PgrQuery *query, const Scout *scouts, bool has_own_primary, PgrOthe
 	}
 	/* A node that is cut off can have missed that its cluster follows no more.  The former primary may be restarting.
 	 */
-	if (doubt[0] == '\0' && following > 0 && 2 * following >= i)
-		standbys->follow = true;
+	if (doubt[0] == '\0' && following > 0)
+	{
+		standbys->one_follows = true;
+		standbys->follow = 2 * following >= i;
+	}
 	query->outcome = doubt[0] != '\0' ? PGR_OUTCOME_UNKNOWN : of_all;
 	return pgr_fail(query->problem, sizeof(query->problem), "%s", doubt[0] != '\0' ? doubt : others);
 }

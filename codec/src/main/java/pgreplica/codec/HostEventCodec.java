@@ -162,7 +162,7 @@ public final class HostEventCodec {
 
     private static OtherCluster readOther(ByteReader in) {
         return new OtherCluster(in.bool(), in.str(), in.i64(), ClusterCodec.readAncestry(in), Words.readLsn(in),
-                Words.readLsn(in), in.bool(), in.bool(), in.bool(), in.bool(), in.bool());
+                Words.readLsn(in), in.bool(), in.bool(), in.bool(), in.bool(), in.bool(), in.bool());
     }
 
     static void writeOther(ByteWriter out, OtherCluster cluster) {
@@ -177,6 +177,7 @@ public final class HostEventCodec {
         out.bool(cluster.mayHavePrimary());
         out.bool(cluster.stillStreams());
         out.bool(cluster.follows());
+        out.bool(cluster.awaited());
     }
 
     private static HostEvent.File readFile(ByteReader in) {

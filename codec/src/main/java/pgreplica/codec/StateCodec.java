@@ -57,6 +57,7 @@ final class StateCodec {
         HostEventCodec.writeOther(out, state.other().cluster());
         out.i64(state.other().seenAtMillis());
         out.i64(state.other().levelAtMillis());
+        out.bool(state.other().givenUp());
         writeLeaving(out, state.leaving());
         out.u32(state.patienceMillis());
         writePrepared(out, state.prepared());

@@ -80,6 +80,7 @@ final class VerbMessages {
             case PeerMessage.LossAccepted(var term) -> request(out, NO_ID, "loss_accepted", List.of(term.toString()));
             case PeerMessage.WaitIsOver(var term) -> request(out, NO_ID, "wait_is_over", List.of(term.toString()));
             case PeerMessage.LogInAgain() -> request(out, NO_ID, "log_in_again", words);
+            case PeerMessage.SiteGivenUp() -> request(out, NO_ID, "site_given_up", words);
             case PeerMessage.ShutsDown() -> request(out, NO_ID, "shuts_down", words);
             case PeerMessage.RequestWaits(var id, var text) ->
                 request(out, NO_ID, "request_waits", List.of(Long.toString(id), text));
@@ -125,6 +126,7 @@ final class VerbMessages {
             case "loss_accepted" -> new PeerMessage.LossAccepted(new Term(Words.number(word(words, 0), 10)));
             case "wait_is_over" -> new PeerMessage.WaitIsOver(new Term(Words.number(word(words, 0), 10)));
             case "log_in_again" -> new PeerMessage.LogInAgain();
+            case "site_given_up" -> new PeerMessage.SiteGivenUp();
             case "shuts_down" -> new PeerMessage.ShutsDown();
             case "request_waits" -> new PeerMessage.RequestWaits(Words.number(word(words, 0), 10), word(words, 1));
             case "request_canceled" -> new PeerMessage.RequestCanceled(Words.number(word(words, 0), 10));

@@ -37,7 +37,7 @@ class GoldenTest {
     private static final Map<String, List<Golden>> OF_RELEASE = new TreeMap<>(Map.of("1.0.0", OF_1_0_0,
             "1.1.0", Goldens110.all(), "1.2.0", Goldens120.all(), "1.3.0", Goldens130.all(),
             "1.4.0", Goldens140.all(), "1.5.0", Goldens150.all(), "1.6.0", Goldens160.all(),
-            "2.0.0", Goldens200.all()));
+            "2.0.0", Goldens200.all(), "2.1.0", Goldens210.all()));
     /** These lack fields that a later format has added. */
     private static final Set<String> OUTGROWN = Set.of("1.0.0 message-status", "1.3.0 message-status",
             "1.5.0 message-status", "1.0.0 message-order-clone");

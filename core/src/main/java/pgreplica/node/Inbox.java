@@ -31,6 +31,7 @@ import pgreplica.node.server.LastCommit;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.server.SlotsOfOthers;
 import pgreplica.node.server.WalComparison;
+import pgreplica.node.site.SiteChange;
 import pgreplica.node.state.Mandate.Origin;
 import pgreplica.node.state.Turn;
 import pgreplica.raft.Input;
@@ -57,6 +58,7 @@ final class Inbox {
         Gossip.tellStatus(turn, node);
         PendingRestarts.tell(turn, node);
         Overloads.tell(turn, node);
+        SiteChange.tell(turn, node);
         Consensus.feed(turn, new Input.Reached(node));
     }
 
@@ -106,6 +108,7 @@ final class Inbox {
                 Publisher.renewChecks(turn);
             }
             case PeerMessage.Verdict verdict -> Publisher.heard(turn, from, verdict);
+            case PeerMessage.SiteGivenUp() -> SiteChange.giveUp(turn);
             case PeerMessage.CatchUp() -> Preparation.catchUp(turn, from);
             case PeerMessage.ShutsDown() -> Shutdown.heard(turn, from);
             case PeerMessage.AnswersLate(var millis) -> Overloads.answersLate(turn, millis);

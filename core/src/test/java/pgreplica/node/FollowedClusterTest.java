@@ -34,10 +34,10 @@ class FollowedClusterTest {
     private static final String LOST = "other_site_lost";
     /** The other cluster as the host tells it before its first look. */
     private static final OtherCluster NAMED = new OtherCluster(false, "", 0,
-            new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, false, false, false);
+            new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, false, false, false, false);
     /** The other cluster as the host tells it when a server there refuses the login. */
     private static final OtherCluster REFUSING = new OtherCluster(false, "has a server at a1:5432 that refuses", 0,
-            new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, true, false, false);
+            new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, true, false, false, false);
 
     private SmallCluster cluster;
     private SmallCluster.Member other;
@@ -306,7 +306,7 @@ class FollowedClusterTest {
     /** What the host tells when the other cluster has handed over. */
     private static Event handedOver() {
         return new Event.OtherClusterSeen(new OtherCluster(false, "has only standbys", 0, new Ancestry(List.of()),
-                Lsn.ZERO, Lsn.ZERO, false, false, false, false, true));
+                Lsn.ZERO, Lsn.ZERO, false, false, false, false, true, false));
     }
 
     /** P2: only the link may be down. */
@@ -687,7 +687,7 @@ class FollowedClusterTest {
     @Test
     void checkDoesNotBlameTheOtherSiteForStreamingFromThisOne() {
         var streaming = new OtherCluster(false, "has a server at b1:5432 that still streams from a primary", 0,
-                new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, true, true, false);
+                new Ancestry(List.of()), Lsn.ZERO, Lsn.ZERO, false, false, true, true, false, false);
         cluster.abroad = Optional.empty();
         for (var seen : List.of(streaming, REFUSING)) {
             for (var name : List.of("n1", "n2", "n3")) cluster.give(name, new Event.OtherClusterSeen(seen));

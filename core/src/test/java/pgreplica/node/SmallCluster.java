@@ -240,7 +240,7 @@ final class SmallCluster {
         return new OtherCluster(reached, reached ? "at a1:5432" : "cannot be reached: connection refused",
                 primary.systemIdentifier,
                 new Ancestry(steps), primary.end, primary.oldest, true, false, false, false,
-                primary.up && primary.phase == Phase.STANDBY);
+                primary.up && primary.phase == Phase.STANDBY, false);
     }
 
     private Member source(NodeId node) {

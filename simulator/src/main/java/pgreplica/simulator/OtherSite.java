@@ -80,7 +80,7 @@ final class OtherSite {
         }
         steps.add(new Ancestry.Step(new Timeline(branch.timeline()), Optional.empty()));
         var seen = new OtherCluster(answers, answers ? "at a1:5432" : "cannot be reached", data.systemIdentifier,
-                new Ancestry(steps), new Lsn(data.wal.end()), Lsn.ZERO, true, false, false, false, false);
+                new Ancestry(steps), new Lsn(data.wal.end()), Lsn.ZERO, true, false, false, false, false, false);
         for (var host : world.hosts) {
             if (host.powered && !host.postgres.isGone()) host.give(new Event.OtherClusterSeen(seen));
         }

@@ -22,14 +22,17 @@ import pgreplica.cluster.Ancestry;
  *                       refused
  * @param stillStreams   the reason for {@code mayHavePrimary} is a standby there that streams
  * @param follows        it has no primary, and its servers say that it follows another cluster
+ * @param awaited        it has answered this node at some time, even before a restart, but not in the last look. An
+ *                       answer comes from its primary, or from a data node that says that it still follows
  */
 public record OtherCluster(boolean reached, String words, long systemIdentifier, Ancestry ancestry, Lsn end, Lsn oldest,
-        boolean checkpointed, boolean hasOtherWal, boolean mayHavePrimary, boolean stillStreams, boolean follows) {
+        boolean checkpointed, boolean hasOtherWal, boolean mayHavePrimary, boolean stillStreams, boolean follows,
+        boolean awaited) {
     /** This many promotions may have happened unseen, and their timelines may be in an archive (B13). */
     public static final int UNSEEN_TIMELINES = 10;
     public static final OtherCluster UNKNOWN = new OtherCluster(false,
             "was not looked for yet: see that pg_replica.other_cluster names it", 0, new Ancestry(List.of()),
-            Lsn.ZERO, Lsn.ZERO, false, false, false, false, false);
+            Lsn.ZERO, Lsn.ZERO, false, false, false, false, false, false);
 
     public boolean isSought() {
         return words.isEmpty();
@@ -40,7 +43,7 @@ public record OtherCluster(boolean reached, String words, long systemIdentifier,
         var why = look.isSought() ? "is being looked for" : look.words;
         var lastEnded = look.isSought() ? this : look;
         return new OtherCluster(false, why, systemIdentifier, ancestry, end, oldest, checkpointed, false,
-                lastEnded.mayHavePrimary, lastEnded.stillStreams, look.follows);
+                lastEnded.mayHavePrimary, lastEnded.stillStreams, look.follows, look.awaited);
     }
 
     /**

@@ -73,6 +73,9 @@ public sealed interface PeerMessage {
     /** The leader of {@code term} is about to hand over, and the last primary has been waited for. */
     record WaitIsOver(Term term) implements PeerMessage {}
 
+    /** An operator has said that this cluster may have a primary without an answer of the other site. */
+    record SiteGivenUp() implements PeerMessage {}
+
     /** The result of the receiver's last trial login to the sender may be out of date. */
     record LogInAgain() implements PeerMessage {}
 

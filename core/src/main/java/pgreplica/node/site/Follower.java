@@ -31,7 +31,7 @@ public final class Follower {
         var known = saysNothing ? turn.other.cluster().silent(cluster) : cluster;
         boolean firstLook = cluster.isSought() && turn.other.seenAtMillis() == 0;
         turn.other = new NodeState.Other(known, firstLook ? 0 : turn.now,
-                level ? turn.now : turn.other.levelAtMillis());
+                level ? turn.now : turn.other.levelAtMillis(), turn.other.givenUp());
     }
 
     public static void followOtherCluster(Turn turn) {

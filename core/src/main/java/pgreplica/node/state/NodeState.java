@@ -100,9 +100,10 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
     /**
      * @param seenAtMillis  when the host last looked; 0: its first look has not ended
      * @param levelAtMillis when this node was last seen to have what the other primary had; 0: never
+     * @param givenUp       an operator has said that this cluster need not wait for its answer
      */
-    public record Other(OtherCluster cluster, long seenAtMillis, long levelAtMillis) {
-        public static final Other UNKNOWN = new Other(OtherCluster.UNKNOWN, 0, 0);
+    public record Other(OtherCluster cluster, long seenAtMillis, long levelAtMillis, boolean givenUp) {
+        public static final Other UNKNOWN = new Other(OtherCluster.UNKNOWN, 0, 0, false);
     }
 
     /**

@@ -1,0 +1,19 @@
+package pgreplica.codec;
+
+import static pgreplica.codec.Goldens100.message;
+
+import java.util.List;
+import pgreplica.base.Lsn;
+import pgreplica.base.Timeline;
+import pgreplica.node.message.PeerMessage.CommitsEnd;
+import pgreplica.node.message.PeerMessage.SiteGivenUp;
+
+/** The verbs and words that release 2.1.0 added. */
+final class Goldens210 {
+    private Goldens210() {}
+
+    static List<Golden> all() {
+        return List.of(message("site-given-up", new SiteGivenUp()),
+                message("weaker-commits-end", new CommitsEnd(new Timeline(3), new Lsn(0x3000148), true)));
+    }
+}
