@@ -43,6 +43,8 @@ data:
 {{- $escaped := urlquery $password | replace "+" "%20" }}
 {{- /* The host has no namespace, so that a copy of the namespace does not write to the original. */}}
 {{- $place := printf "%s-write:5432/%s" $name .database }}
+{{- $uri := printf "postgresql://%s:%s@%s?target_session_attrs=read-write" .user $escaped $place }}
+{{- $jdbc := printf "jdbc:postgresql://%s?user=%s&password=%s&targetServerType=primary" $place .user $escaped }}
 ---
 apiVersion: v1
 kind: Secret
@@ -57,7 +59,7 @@ data:
   dbname: {{ b64enc .database | quote }}
   username: {{ b64enc .user | quote }}
   password: {{ b64enc $password | quote }}
-  uri: {{ printf "postgresql://%s:%s@%s" .user $escaped $place | b64enc | quote }}
-  jdbc-uri: {{ printf "jdbc:postgresql://%s?user=%s&password=%s" $place .user $escaped | b64enc | quote }}
+  uri: {{ $kept.uri | default (b64enc $uri) | quote }}
+  jdbc-uri: {{ get $kept "jdbc-uri" | default (b64enc $jdbc) | quote }}
 {{- end }}
 {{- end }}
