@@ -6,7 +6,8 @@
  * that there is another primary by now.  A new session is told at once that this server is read-only.
  *
  * A commit that waits for standbys loses its connection sooner, when a write gives up waiting for the lease.  The
- * backend waits on, so nobody sees that commit (fence/wait.c).
+ * backend waits on, so nobody sees that commit (fence/wait.c).  An idle session that holds an advisory lock ends then,
+ * too, because the next primary is about to grant the same lock.
  */
 #include "postgres.h"
 
@@ -17,7 +18,9 @@
 #include "access/xlog.h"
 #include "miscadmin.h"
 #include "replication/syncrep.h"
+#include "storage/lock.h"
 #include "storage/proc.h"
+#include "storage/procarray.h"
 #include "utils/backend_status.h"
 #include "utils/timestamp.h"
 
@@ -68,6 +71,21 @@ hang_up_on_commits(void)
 					  errdetail("This node refuses writes, and another one may be the primary.")));
 }
 
+/* A holder that runs a statement gets an error in place of its answer. */
+static void
+end_idle_lock_holders(void)
+{
+	LockData *all = GetLockStatusData();
+
+	for (LockInstanceData *lock = all->locks; lock < all->locks + all->nelements; lock++)
+	{
+		PGPROC *holder = lock->locktag.locktag_type == LOCKTAG_ADVISORY ? BackendPidGetProc(lock->pid) : NULL;
+
+		if (holder != NULL && holder->wait_event_info == WAIT_EVENT_CLIENT_READ)
+			(void) kill(lock->pid, SIGTERM);
+	}
+}
+
 void
 pgr_left_sessions_tend(void)
 {
@@ -107,5 +125,6 @@ pgr_left_sessions_tend(void)
 	{
 		hang_up_ms = 0;
 		hang_up_on_commits();
+		end_idle_lock_holders();
 	}
 }

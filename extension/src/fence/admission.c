@@ -249,6 +249,7 @@ authentication(Port *port, int status)
 		if (ours || strncmp(name, "pg_replica", 10) == 0)
 			pgr_login_is_of_a_node();
 	}
+	pgr_reads_admit(port);
 	if (physical && !ours && !pgr_allow_other_replication)
 		ereport(FATAL,
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),

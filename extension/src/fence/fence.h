@@ -43,6 +43,9 @@ typedef struct PgrFenceShared
 
 	/* ordinary users may read in a synchronous mode */
 	pg_atomic_uint32 reads;
+	/* since when no application can read here, or 0; and the unconfirmed commit that was the reason then, if any */
+	pg_atomic_uint64 unreadable_ms;
+	pg_atomic_uint64 unreadable_commit;
 
 	pg_atomic_uint32 why_version; /* see base/shared_text.h */
 	char why[PGR_REASON_SIZE];
@@ -161,9 +164,12 @@ extern void pgr_wait_look(void);
 extern void pgr_reads_allow(bool allowed);
 extern bool pgr_reads_are_allowed(void);
 extern bool pgr_reads_must_wait(void);
-extern void pgr_reads_require(List *relations);
+extern void pgr_reads_require(List *relations, bool with_children);
 extern void pgr_reads_require_function(Oid function);
 extern void pgr_reads_require_copy(CopyStmt *statement);
+extern int64 pgr_reads_look(void); /* the node worker calls it several times in an election timeout */
+struct Port;
+extern void pgr_reads_admit(struct Port *port);
 
 /* fence/login.c */
 extern void pgr_login_is_of_a_node(void);

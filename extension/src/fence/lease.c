@@ -129,7 +129,10 @@ pgr_fence_set_lease(int64 deadline_ms, int64 term, const char *why, bool quorum)
 	pg_memory_barrier();
 
 	if (is_open_until(before) != is_open_until(after))
+	{
 		pg_atomic_fetch_add_u32(&fence->changes, 1);
+		pgr_sleepers_wake(PGR_NEWS_OF_READS);
+	}
 	if (after != 0)
 		pg_atomic_write_u32(&fence->handed_over, 0);
 	pgr_sleepers_wake(PGR_NEWS_OF_LEASE);

@@ -69,6 +69,8 @@ pgr_loop_observe_with_writes(PgrLoop *loop, PgrObservation *seen)
 		pgr_observe(seen);
 		tell_writes(loop, seen);
 	} while (had_lease && pg_atomic_read_u64(&pgr_fence->deadline) == 0);
+	if (seen->phase == PGR_POSTGRES_PRIMARY || seen->phase == PGR_POSTGRES_STANDBY)
+		(void) pgr_reads_look();
 }
 
 void

@@ -19,8 +19,10 @@
 #include "utils/snapmgr.h"
 
 #include "base/clock.h"
+#include "fence/confirmed.h"
 #include "fence/fence.h"
 #include "receiver/hold.h"
+#include "settings/settings.h"
 #include "wal/wal_position.h"
 
 /* A wait is this long at most before the next look at the timeline. */
@@ -90,6 +92,20 @@ is_in_history(XLogRecPtr lsn, TimeLineID timeline, TimeLineID present)
 	return tliInHistory(timeline, history) && lsn <= tliSwitchPoint(timeline, history, NULL);
 }
 
+/* A position without a timeline may be that of a later primary, unless every primary has this server's WAL up to it. */
+static bool
+is_unambiguous(XLogRecPtr lsn, bool standby, int64 begun)
+{
+	if (pgr_fence == NULL)
+		return true;
+	if (!standby && !pgr_fence_is_open())
+		pgr_fence_require_answer();
+	if (!standby || pgr_sync_mode == PGR_SYNC_OFF || pgr_confirmed_covers(lsn))
+		return true;
+	(void) pgr_confirmed_ask(begun);
+	return false;
+}
+
 /* Waits until the position is visible here; false if the time is over first.  Timeline 0 stands for any. */
 static bool
 wait_for_position(XLogRecPtr lsn, TimeLineID timeline, double timeout_ms)
@@ -105,7 +121,8 @@ wait_for_position(XLogRecPtr lsn, TimeLineID timeline, double timeout_ms)
 		int most = (int) Min(LOOK_MS, Max(timeout_ms - waited, 1));
 		bool left = timeline != 0 && timeline < present;
 
-		if (left ? is_in_history(lsn, timeline, present) : timeline <= present && lsn <= end)
+		if (left ? is_in_history(lsn, timeline, present)
+				 : timeline <= present && lsn <= end && (timeline != 0 || is_unambiguous(lsn, standby, begun)))
 			return true;
 		if (left || !standby)
 			ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

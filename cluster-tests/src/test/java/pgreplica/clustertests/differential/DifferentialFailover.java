@@ -1,5 +1,8 @@
 package pgreplica.clustertests.differential;
 
+import static pgreplica.harness.Await.LIMIT;
+
+import java.io.IOException;
 import java.time.Duration;
 
 import org.junit.jupiter.api.Tag;
@@ -8,6 +11,8 @@ import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.IncompleteRecord;
 import pgreplica.harness.Await;
 import pgreplica.harness.Node;
+import pgreplica.harness.wire.Session;
+import pgreplica.harness.wire.SqlFailure;
 
 /** The part "failover" of ./dev differential: the primary crashes at the end of a segment, within a record. */
 @Tag("cluster")
@@ -29,6 +34,22 @@ class DifferentialFailover {
                 side.awaitOfNodes("the primary is fenced", () -> !primary.isWritable());
                 side.note("a read on a primary that has lost all standbys", Side.outcome(session, "table later"));
             }
+            try (var session = Side.session(primary)) {
+                side.note("an advisory lock there, in a new session",
+                        Side.outcome(session, "select pg_try_advisory_lock(1)"));
+            }
+            side.awaitOfNodes("logins are refused", () -> !login(primary).equals("ok"));
+            side.note("a login there over TCP", login(primary));
         }).isAsThePageSays();
+    }
+
+    private static String login(Node node) {
+        try (var _ = Session.open(node.application(), LIMIT)) {
+            return "ok";
+        } catch (SqlFailure refused) {
+            return refused.sqlState();
+        } catch (IOException failure) {
+            return failure.toString();
+        }
     }
 }

@@ -88,6 +88,8 @@ class FencedFunctionsTest {
             assertThat(calls).hasSizeGreaterThan(250);
             // A logical slot would wait for the prepared transaction, and on a standby for the primary.
             calls.removeIf(call -> call.contains("create_logical_replication_slot"));
+            // Only a standby gives advisory locks. NewSessionsTest has them all, because each refusal takes a while.
+            calls.removeIf(call -> call.matches(".*advisory(_xact)?_lock.*"));
             calls.addAll(OTHERS);
             var onStandby = outcomes(standby, calls);
             assertThat(refusalOfSet(standby)).isEqualTo(READ_ONLY);

@@ -2,6 +2,7 @@ package pgreplica.clustertests.quorum;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.harness.Await.LIMIT;
@@ -18,6 +19,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Habits;
 import pgreplica.clustertests.support.Libpq;
 import pgreplica.clustertests.support.SentStatement;
 import pgreplica.harness.Await;
@@ -132,13 +134,18 @@ class QuorumCommitTest {
             primary.stop();
             alone.start().awaitAccepting(LIMIT);
 
-            try (var client = new Libpq(alone.application())) {
+            var reader = Habits.ordinaryUser(alone);
+            try (var client = new Libpq(reader)) {
                 assertThat(client.run("select count(*) from t")).containsExactly("57P03");
             }
-            refused("57P03", alone.application(), "copy t to stdout");
-            refused("57P03", alone.application(), "begin; declare c cursor for select * from t");
-            refused("57P03", alone.application(), "do $$ begin perform count(*) from t; end $$");
-            assertThat(read(alone.application(), "select count(*) > 0 from pg_class")).as("catalogs").isEqualTo("t");
+            refused("57P03", reader, "copy t to stdout");
+            refused("57P03", reader, "begin; declare c cursor for select * from t");
+            refused("57P03", reader, "do $$ begin perform count(*) from t; end $$");
+            assertThat(read(reader, "select count(*) > 0 from pg_class")).as("catalogs").isEqualTo("t");
+            Await.condition("its logins over TCP are refused", LIMIT,
+                    () -> catchThrowable(() -> read(alone.application(), "select 1")) instanceof SqlFailure refusal
+                            && refusal.sqlState().equals("57P03"),
+                    cluster::describe);
             assertThat(read(alone.superuser("app"), "select count(*) from t")).as("a superuser").isEqualTo("0");
 
             cluster.others(alone).forEach(Node::start);

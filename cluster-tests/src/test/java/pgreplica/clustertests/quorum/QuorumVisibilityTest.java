@@ -215,8 +215,9 @@ class QuorumVisibilityTest {
         }, primary::describe);
     }
 
+    /** A member of pg_monitor can always log in, so it is the statement that must be refused. */
     private static void prepare(Node primary) {
-        primary.sql("app", "create table doubted (i int); alter table doubted owner to app");
+        primary.sql("app", "create table doubted (i int); alter table doubted owner to app; grant pg_monitor to app");
     }
 
     /** Whether an ordinary user sees a row now; a refusal is a no. */

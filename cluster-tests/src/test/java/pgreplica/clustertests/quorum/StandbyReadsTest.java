@@ -1,6 +1,7 @@
 package pgreplica.clustertests.quorum;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P19;
 import static pgreplica.harness.Await.LIMIT;
@@ -9,6 +10,7 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -31,6 +33,7 @@ import pgreplica.harness.run.Ports;
 import pgreplica.harness.run.ServerCopy;
 import pgreplica.harness.wire.Session;
 import pgreplica.harness.wire.SqlFailure;
+import pgreplica.harness.wire.Target;
 
 /** A standby shows a commit only when no failover can discard it. */
 @Tag("cluster")
@@ -101,6 +104,52 @@ class StandbyReadsTest {
             waitFor(cluster, primary, 1);
             awaitShown(List.of(standby), "5");
             Quorums.thaw(slow);
+        }
+    }
+
+    /** TRUNCATE ignores snapshots. A superuser over TCP is an application like any other. */
+    @Test
+    @Guards(P19)
+    @Tag("essential")
+    @Tag("not-five")
+    @Tag("not-witness")
+    void anUnconfirmedTruncateIsNotShownAndHoldsUpNoDump() throws Exception {
+        try (var cluster = Cluster.of(3).start()) {
+            var primary = prepare(cluster, 1);
+            var standby = cluster.others(primary).getFirst();
+            var slow = cluster.others(primary).getLast();
+            primary.sql("app", "create table kept as select 7; alter table kept owner to app; "
+                    + "create role boss login superuser password 'boss'; create role plain login password 'plain'; "
+                    + INSERT);
+            primary.sql("select pg_replica.pause()");
+            waitFor(cluster, primary, 2);
+            awaitShown(cluster.nodes(), "1");
+            try (var report = Session.open(standby.application(), LIMIT);
+                    var dump = Session.open(overTcp(standby, "boss"), LIMIT)) {
+                for (var session : List.of(report, dump))
+                    session.query("begin isolation level repeatable read; select 1", LIMIT);
+                var commit = commitWithout("truncate orders", List.of(slow), primary, standby);
+                String position = standby.sql("select pg_last_wal_receive_lsn()").single();
+                awaitTrue(standby, "select count(*) > 0 from pg_locks where mode = 'AccessExclusiveLock'");
+                var copy = CompletableFuture.supplyAsync(() -> read(standby, "copy orders to stdout"),
+                        Thread.ofVirtual()::start);
+                awaitTrue(standby, "select count(*) > 0 from pg_locks where not granted");
+
+                Quorums.endReceiving(standby);
+                assertThat(copy.join()).as("a COPY that has waited for the lock").isEqualTo(REFUSED);
+                assertThatThrownBy(() -> report.query(COUNT, LIMIT)).hasMessageContaining("cannot read here");
+                assertThat(dump.query("table kept", LIMIT).single()).isEqualTo("7");
+                assertThat(read(overTcp(standby, "boss"), COUNT)).isEqualTo(REFUSED);
+                var wait = "call pg_replica.wait_for('" + position + "', '%s'); select 1";
+                assertThat(read(standby.superuser("postgres"), wait.formatted("100 ms"))).isEqualTo("57014");
+                Await.condition("ordinary roles cannot log in", LIMIT,
+                        () -> read(overTcp(standby, "plain"), "select 1").equals(REFUSED), standby::describe);
+
+                Quorums.thaw(slow);
+                assertThat(commit.await()).isEqualTo(SentStatement.Outcome.ACKNOWLEDGED);
+                assertThat(read(standby.superuser("postgres"), wait.formatted("1 min"))).isEqualTo("1");
+                assertThat(read(overTcp(standby, "plain"), "select 1")).isEqualTo("1");
+            }
         }
     }
 
@@ -203,6 +252,7 @@ class StandbyReadsTest {
         }
     }
 
+    /** A member of pg_monitor can always log in, so it is the statement that must be refused. */
     private static Node prepare(Cluster cluster, int k) {
         var primary = cluster.awaitPrimary();
         primary.sql("create extension if not exists pg_replica");
@@ -211,7 +261,7 @@ class StandbyReadsTest {
                 + "select lo_from_bytea(4711, 'x'); alter large object 4711 owner to app; "
                 + "create function definer() returns bigint language sql security definer as '" + COUNT + "'; "
                 + "create view view_of_orders as " + COUNT + "; create view view_of_no_table as select 1; "
-                + "grant select on view_of_orders, view_of_no_table to app");
+                + "grant select on view_of_orders, view_of_no_table to app; grant pg_monitor to app");
         awaitShown(cluster.nodes(), "0");
         return primary;
     }
@@ -223,8 +273,13 @@ class StandbyReadsTest {
 
     /** Returns when {@code standby} has flushed a commit that waits for the {@code others}. */
     private static SentStatement commitWithout(List<Node> others, Node primary, Node standby) throws Exception {
+        return commitWithout(INSERT, others, primary, standby);
+    }
+
+    private static SentStatement commitWithout(String sql, List<Node> others, Node primary, Node standby)
+            throws Exception {
         Quorums.stopReceiving(others.toArray(Node[]::new));
-        var commit = SentStatement.send(primary, INSERT).awaitWaiting();
+        var commit = SentStatement.send(primary, sql).awaitWaiting();
         awaitTrue(standby, "select pg_last_wal_receive_lsn() >= '"
                 + primary.sql("select pg_current_wal_flush_lsn()").single() + "'");
         return commit;
@@ -255,7 +310,15 @@ class StandbyReadsTest {
 
     /** What an ordinary role is told: the value, or the SQLSTATE. */
     private static String read(Node node, String sql) {
-        try (var session = Session.open(node.application(), LIMIT)) {
+        return read(node.application(), sql);
+    }
+
+    private static Target overTcp(Node node, String role) {
+        return new Target(node.spec().host(), node.spec().port(), "app", role, role);
+    }
+
+    private static String read(Target who, String sql) {
+        try (var session = Session.open(who, LIMIT)) {
             return session.query(sql, LIMIT).single();
         } catch (SqlFailure refused) {
             return refused.sqlState();

@@ -32,6 +32,7 @@ class LoginTriggerTest {
         try (var cluster = builder.start()) {
             var former = cluster.awaitPrimary();
             former.sql("app", """
+                    grant pg_monitor to app;
                     create table logins (who text);
                     create function note_login() returns event_trigger language plpgsql security definer as $$
                         begin
