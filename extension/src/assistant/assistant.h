@@ -71,24 +71,6 @@ typedef struct PgrWalQuestion
 	char words[PGR_WAL_WORDS_SIZE];
 } PgrWalQuestion;
 
-typedef struct PgrKeptWal
-{
-	char name[PGR_NAME_SIZE]; /* of the slot */
-	uint64 bytes;
-	bool connected; /* somebody reads from it */
-} PgrKeptWal;
-
-/* The disk of pg_wal, and the slots that may be given up for room there. */
-typedef struct PgrRoomLook
-{
-	int64 id; /* a later look has a higher one */
-	uint64 available;
-	uint64 least;
-	int segment_size;
-	int n_slots;
-	PgrKeptWal slots[PGR_SLOT_WISHES + PGR_COPIED_SLOTS];
-} PgrRoomLook;
-
 typedef struct PgrAssistantShared
 {
 	slock_t mutex; /* protects what follows */
@@ -106,9 +88,6 @@ typedef struct PgrAssistantShared
 	uint32 n_copies;
 	PgrSlotWish copies[PGR_COPIED_SLOTS]; /* as the core wants them */
 	PgrSlotNames copied;	/* as they are; the assistant alone writes them, and reads them without the lock */
-	PgrRoomLook short_room; /* id 0: there is enough */
-	int64 give_up_look;		/* on which the core wants this slot given up */
-	char give_up[PGR_NAME_SIZE];
 	char replay_needs[160]; /* which setting is too low for replay; empty: none is */
 	PgrWalQuestion wal_questions[PGR_WAL_QUESTIONS];
 	uint32 file_length; /* 0: nothing to store */
@@ -171,7 +150,6 @@ extern void pgr_assistant_try_login(const char *node, bool port_only, bool after
 extern void pgr_assistant_flush(void); /* all WAL that is written by now */
 extern void pgr_assistant_slots(const PgrSlotWish *wishes, int n, uint32 majority);
 extern void pgr_assistant_copy_slots(const PgrSlotWish *wishes, int n);
-extern void pgr_assistant_give_up_slot(int64 look_id, const char *name);
 extern void pgr_assistant_store(const char *name, const void *content, uint32 length);
 extern bool pgr_assistant_result(PgrTaskResult *out);
 extern void pgr_assistant_compare_wal(int64 question_id, const char *summary);
@@ -220,6 +198,9 @@ extern bool pgr_slot_next(int *index, ReplicationSlot *copy);
 extern bool pgr_slot_is_ours(const ReplicationSlot *slot);
 extern bool pgr_slot_is_named_for_a_node(const char *name);
 
+/* Whether a node of a cluster that follows this one has made it. */
+extern bool pgr_slot_is_of_follower(const ReplicationSlot *slot);
+
 /* assistant/idle_slots.c, at each turn of the assistant: tells PGR_FINDING_IDLE_SLOTS. */
 extern void pgr_idle_slots_tend(void);
 
@@ -232,15 +213,18 @@ extern uint32 pgr_slots_of_voters(char names[][PGR_NAME_SIZE], int *n);
 /* assistant/slots.c, for the assistant alone. */
 extern bool pgr_slots_arrange(PgrSlotWish *wishes, int n, char *detail, size_t size);
 
-/* The same for one slot. */
+/* On a primary: that function makes no missing slot until a checkpoint that begins from now on is complete. */
+extern void pgr_slots_await_checkpoint(void);
+
+/* The same as pgr_slots_arrange() for one slot. */
 extern bool pgr_slot_ensure(const PgrSlotWish *wish, char *detail, size_t size);
 extern bool pgr_slot_drop(const char *name, char *detail, size_t size);
 
 /* Drops it, also when somebody reads from it. */
 extern bool pgr_slot_give_up(const char *name, char *detail, size_t size);
 
-/* Each slot that keeps this segment or an earlier one is lost, as by max_slot_wal_keep_size. */
-extern bool pgr_slots_invalidate(XLogSegNo last, char *detail, size_t size);
+/* The slot is lost, as by max_slot_wal_keep_size, also when somebody reads from it. */
+extern bool pgr_slot_invalidate(const char *name, char *detail, size_t size);
 
 /* This slot keeps WAL for the archive: from the segment "first" on, as far as that is here.  For 0 it is dropped. */
 #define PGR_OWN_SLOT pgr_sprintf(PGR_SLOT_PREFIX "%s", pgr_node_name)

@@ -92,16 +92,6 @@ pgr_assistant_copy_slots(const PgrSlotWish *wishes, int n)
 	pgr_assistant_wake();
 }
 
-void
-pgr_assistant_give_up_slot(int64 look_id, const char *name)
-{
-	SpinLockAcquire(&pgr_assistant->mutex);
-	pgr_assistant->give_up_look = look_id;
-	strlcpy(pgr_assistant->give_up, name, sizeof(pgr_assistant->give_up));
-	SpinLockRelease(&pgr_assistant->mutex);
-	pgr_assistant_wake();
-}
-
 /* Nobody waits for this file of the state directory. */
 void
 pgr_assistant_store(const char *name, const void *content, uint32 length)

@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/files.h"
 #include "base/guard.h"
+#include "remote/other_cluster.h"
 #include "settings/settings.h"
 #include "state/node_table.h"
 #include "wal/archive_status.h"
@@ -26,6 +27,8 @@
 
 /* In the field for the output plugin, which a physical slot does not use: it was a node's, even if that is gone. */
 #define MARK_OF_A_NODE "pg_replica"
+
+static XLogRecPtr awaited_redo = InvalidXLogRecPtr;
 
 static void
 release_slot(void *argument)
@@ -173,34 +176,40 @@ end_reader(void *argument)
 	ConditionVariableCancelSleep();
 }
 
+/* A temporary slot goes with its reader. */
+static bool
+take_from_reader(PgrGuardedFunction function, const char *name, char *detail, size_t size)
+{
+	return slot_step(end_reader, name, name, detail, size) &&
+		   (SearchNamedReplicationSlot(name, true) == NULL || slot_step(function, name, name, detail, size));
+}
+
 bool
 pgr_slot_give_up(const char *name, char *detail, size_t size)
 {
-	return slot_step(end_reader, name, name, detail, size) && pgr_slot_drop(name, detail, size);
+	return take_from_reader(drop_slot, name, detail, size);
 }
 
-/* PostgreSQL would wait for their readers without a limit. */
+/* PostgreSQL's own function takes every slot up to a segment, and waits for their readers without a limit. */
 static void
-invalidate_slots(void *argument)
+invalidate_slot(void *name)
 {
-	XLogSegNo next = *(XLogSegNo *) argument + 1;
-	ReplicationSlot slot;
-
-	for (int i = 0; pgr_slot_next(&i, &slot);)
-	{
-		if (XLogRecPtrIsInvalid(slot.data.restart_lsn) || slot.data.restart_lsn / wal_segment_size >= next)
-			continue;
-		end_reader(NameStr(slot.data.name));
-		if (PgrSlotReader(&ReplicationSlotCtl->replication_slots[i - 1]) != 0)
-			elog(ERROR, "the reader of slot \"%s\" does not end", NameStr(slot.data.name));
-	}
-	PgrInvalidateSlotsBefore(next);
+	PgrAcquireSlot(name);
+	SpinLockAcquire(&MyReplicationSlot->mutex);
+	PgrSlotMarkLost(MyReplicationSlot);
+	MyReplicationSlot->data.restart_lsn = InvalidXLogRecPtr;
+	SpinLockRelease(&MyReplicationSlot->mutex);
+	ReplicationSlotMarkDirty();
+	ReplicationSlotSave();
+	ReplicationSlotRelease();
+	ReplicationSlotsComputeRequiredXmin(false);
+	ReplicationSlotsComputeRequiredLSN();
 }
 
 bool
-pgr_slots_invalidate(XLogSegNo last, char *detail, size_t size)
+pgr_slot_invalidate(const char *name, char *detail, size_t size)
 {
-	return pgr_guarded(invalidate_slots, &last, detail, size);
+	return take_from_reader(invalidate_slot, name, detail, size);
 }
 
 bool
@@ -266,6 +275,13 @@ pgr_slot_is_ours(const ReplicationSlot *slot)
 									pgr_slot_is_named_for_a_node(NameStr(slot->data.name)));
 }
 
+bool
+pgr_slot_is_of_follower(const ReplicationSlot *slot)
+{
+	return SlotIsPhysical(slot) &&
+		   strncmp(NameStr(slot->data.name), PGR_FOLLOWER_PREFIX, strlen(PGR_FOLLOWER_PREFIX)) == 0;
+}
+
 /* Somebody may be reading from it, so it is not acquired.  The next checkpoint writes it. */
 static void
 mark_slot(const char *name)
@@ -325,6 +341,12 @@ pgr_slot_keep_own(XLogSegNo first)
 	mark_slot(wish.name);
 }
 
+void
+pgr_slots_await_checkpoint(void)
+{
+	awaited_redo = GetFlushRecPtr(NULL);
+}
+
 /*
  * In the assistant: the wished ones exist and are where they should be,
  * and others of ours do not.  False: "detail" says what went wrong last.
@@ -333,9 +355,14 @@ bool
 pgr_slots_arrange(PgrSlotWish *wishes, int n, char *detail, size_t size)
 {
 	ReplicationSlot slot;
+	XLogRecPtr redo = InvalidXLogRecPtr;
+	TimeLineID timeline;
 	bool good = true;
 
 	detail[0] = '\0';
+	/* That takes a lock which the checkpointer holds while it syncs pg_control, and a failover may be waiting. */
+	if (!XLogRecPtrIsInvalid(awaited_redo))
+		GetOldestRestartPoint(&redo, &timeline);
 	for (int i = 0; pgr_slot_next(&i, &slot);)
 	{
 		bool stays = !pgr_slot_is_ours(&slot) || strcmp(NameStr(slot.data.name), PGR_OWN_SLOT) == 0;
@@ -352,6 +379,9 @@ pgr_slots_arrange(PgrSlotWish *wishes, int n, char *detail, size_t size)
 	}
 	for (int i = 0; i < n; i++)
 	{
+		/* With a new slot, a node that has just lost its own would have the same WAL kept again. */
+		if (redo < awaited_redo && SearchNamedReplicationSlot(wishes[i].name, true) == NULL)
+			continue;
 		good = pgr_slot_ensure(&wishes[i], detail, size) && good;
 		mark_slot(wishes[i].name);
 	}

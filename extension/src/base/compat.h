@@ -285,10 +285,9 @@ pgr_find_setting(const char *name)
 #endif
 
 #if PG_VERSION_NUM >= 160000
-#define PgrInvalidateSlotsBefore(segment) \
-	InvalidateObsoleteReplicationSlots(RS_INVAL_WAL_REMOVED, segment, InvalidOid, InvalidTransactionId)
+#define PgrSlotMarkLost(slot) ((slot)->data.invalidated = RS_INVAL_WAL_REMOVED)
 #else
-#define PgrInvalidateSlotsBefore(segment) InvalidateObsoleteReplicationSlots(segment)
+#define PgrSlotMarkLost(slot) ((slot)->data.invalidated_at = (slot)->data.restart_lsn)
 #endif
 
 /* Is it a copy of one on the primary, kept up to date for a failover? */

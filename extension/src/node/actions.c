@@ -494,8 +494,9 @@ run(PgrLoop *loop, const PgrAction *action)
 			/* In the pre-start child: other work than the one under way. */
 			restart(loop, &action->Restart);
 			break;
-		case PGR_ACTION_GiveUpSlot:
-			pgr_assistant_give_up_slot(action->GiveUpSlot.look_id, action->GiveUpSlot.slot);
+		case PGR_ACTION_MakeRoom:
+			pgr_wal_room_answer(action->MakeRoom.look_id, action->MakeRoom.slots, action->MakeRoom.count,
+								action->MakeRoom.at_once, action->MakeRoom.warning);
 			break;
 		case PGR_ACTION_TryAgain:
 			pgr_order_try_again(action->TryAgain.attempt_id, (PgrWork) action->TryAgain.work, action->TryAgain.source,

@@ -6,6 +6,7 @@
 #define PGR_BORDER_H
 
 #include "assistant/assistant.h"
+#include "assistant/wal_room.h"
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "node/observe.h"
@@ -294,19 +295,29 @@ pgr_event_attempt_failed(PgrWriter *to, const PgrAttempt *failed)
 }
 
 static inline void
-pgr_event_room_is_short(PgrWriter *to, const PgrRoomLook *look)
+pgr_event_wal_kept(PgrWriter *to, const PgrRoomLook *look)
 {
 	pgr_event_begin(to, 21);
 	pgr_put_i64(to, look->id);
-	pgr_put_i64(to, (int64) look->available);
-	pgr_put_i64(to, (int64) look->least);
-	pgr_put_i64(to, look->segment_size);
+	pgr_put_i64(to, look->size);
+	pgr_put_i64(to, look->available);
+	pgr_put_i64(to, look->wal);
+	pgr_put_i64(to, look->least);
+	pgr_put_i64(to, look->segment);
+	pgr_put_i64(to, look->max_wal);
+	pgr_put_i64(to, look->keep_size);
+	pgr_put_u8(to, look->limit_is_set);
+	pgr_put_i64(to, look->archive);
+	pgr_put_i64(to, look->since_checkpoint);
 	pgr_put_u32(to, look->n_slots);
 	for (int i = 0; i < look->n_slots; i++)
 	{
 		pgr_put_str(to, look->slots[i].name);
-		pgr_put_i64(to, (int64) look->slots[i].bytes);
+		pgr_put_i64(to, look->slots[i].bytes);
+		pgr_put_u8(to, look->slots[i].ours);
+		pgr_put_u8(to, look->slots[i].for_node);
 		pgr_put_u8(to, look->slots[i].connected);
+		pgr_put_i64(to, look->slots[i].unread_ms);
 	}
 }
 
@@ -484,7 +495,7 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(27, WarnOfSync, TEXT(laggard))                                                            \
 	ACTION(28, LookOften, I64(until_ms))                                                             \
 	ACTION(29, TryAgain, I64(attempt_id) WORK STR(source) U32(failures) U32(refusals) I64(after_ms)) \
-	ACTION(30, GiveUpSlot, I64(look_id) STR(slot))                                                   \
+	ACTION(30, MakeRoom, I64(look_id) NAMES(slots) BOOL(at_once) TEXT(warning))                      \
 	ACTION(31, HoldWrites, I64(until_ms))                                                            \
 	ACTION(32, GoOnStopping, )                                                                       \
 	ACTION(33, ShutDown, STR(receiver))                                                              \

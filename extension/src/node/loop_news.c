@@ -269,26 +269,22 @@ tell_stopped_replay(PgrLoop *loop, const char *needs)
 	pgr_loop_step(loop);
 }
 
-/* The assistant has found too little room for WAL, or a setting that is too low for replay. */
+/* The assistant has looked at the WAL that is kept, or has found a setting that is too low for replay. */
 void
 pgr_loop_tell_shortages(PgrLoop *loop)
 {
 	PgrAssistantShared *shared = pgr_assistant;
 	static PgrRoomLook look;
 	char why[sizeof(shared->replay_needs)];
-	bool is_new;
 
 	if (loop->child || loop->broken)
 		return;
 	SpinLockAcquire(&shared->mutex);
-	is_new = shared->short_room.id != look.id;
-	if (is_new)
-		look = shared->short_room;
 	strlcpy(why, shared->replay_needs, sizeof(why));
 	SpinLockRelease(&shared->mutex);
-	if (is_new && look.id != 0)
+	if (pgr_wal_room_take_look(&look))
 	{
-		pgr_event_room_is_short(&loop->event, &look);
+		pgr_event_wal_kept(&loop->event, &look);
 		pgr_loop_step(loop);
 	}
 	if (!loop->broken)

@@ -25,6 +25,7 @@ typedef enum PgrFinding
 	PGR_FINDING_EFFECT,		/* a change by set() does not have its full effect */
 	PGR_FINDING_EDIT,		/* an edit of the shared rules in pg_hba.conf was undone */
 	PGR_FINDING_IDLE_SLOTS, /* the names of physical slots through which this primary sends nothing */
+	PGR_FINDING_WAL_ROOM,	/* a slot or the archive keeps much of the WAL that the disk holds */
 	PGR_FINDING_PROBLEMS,	/* the rows in which check() has last found a problem */
 	PGR_FINDING_COUNT
 } PgrFinding;

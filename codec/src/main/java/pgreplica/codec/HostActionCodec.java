@@ -132,10 +132,12 @@ public final class HostActionCodec {
                 out.str(WalTexts.of(summary));
             }
             case Action.StartAfter start -> writeStartAfter(out, start);
-            case Action.GiveUpSlot(var lookId, var slot) -> {
+            case Action.MakeRoom(var lookId, var slots, var atOnce, var warning) -> {
                 out.u8(30);
                 out.i64(lookId);
-                out.str(slot);
+                out.list(slots, ByteWriter::str);
+                out.bool(atOnce);
+                out.str(warning);
             }
             case Action.TryAgain next -> writeTryAgain(out, next);
             case Action.ListNodes(var nodes) -> {
@@ -334,7 +336,7 @@ public final class HostActionCodec {
             case 28 -> new Action.LookOften(in.i64());
             case 29 -> new Action.TryAgain(in.i64(), HostEventCodec.workOf(in.u8()), in.str(), in.number(), in.number(),
                     in.i64());
-            case 30 -> new Action.GiveUpSlot(in.i64(), in.str());
+            case 30 -> new Action.MakeRoom(in.i64(), in.list(MOST_SLOTS, ByteReader::str), in.bool(), in.str());
             case 31 -> new Action.HoldWrites(in.i64());
             case 32 -> new Action.GoOnStopping();
             case 36 -> new Action.ForgetFailure();

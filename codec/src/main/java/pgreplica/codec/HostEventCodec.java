@@ -66,7 +66,7 @@ public final class HostEventCodec {
             case 19 -> new Event.StreamFailed(in.str());
             case 20 -> new Event.AttemptFailed(in.i64(), workOf(in.u8()), reachedOf(in.u8()),
                     refusalOf(in.u8()), in.str(), in.str(), in.number(), in.number());
-            case 21 -> new Event.RoomIsShort(in.i64(), in.notNegative(), in.notNegative(), in.notNegative(),
+            case 21 -> new Event.WalKept(in.i64(), readDisk(in), in.notNegative(), in.notNegative(),
                     in.list(HostActionCodec.MOST_SLOTS, HostEventCodec::readKept));
             case 22 -> new Event.ReplayStopped(in.number(), in.number(), in.bool(), in.notNegative(),
                     Words.readLsn(in), in.str());
@@ -232,19 +232,35 @@ public final class HostEventCodec {
         };
     }
 
-    private static Event.KeptWal readKept(ByteReader in) {
-        return new Event.KeptWal(in.str(), in.notNegative(), in.bool());
+    private static Event.WalDisk readDisk(ByteReader in) {
+        return new Event.WalDisk(in.notNegative(), in.notNegative(), in.notNegative(), in.notNegative(),
+                in.notNegative(), in.notNegative(), in.notNegative(), in.bool());
     }
 
-    private static void writeRoom(ByteWriter out, Event.RoomIsShort room) {
-        out.i64(room.lookId());
-        out.i64(room.availableBytes());
-        out.i64(room.leastBytes());
-        out.i64(room.segmentBytes());
-        out.list(room.slots(), (to, kept) -> {
+    private static Event.KeptWal readKept(ByteReader in) {
+        return new Event.KeptWal(in.str(), in.notNegative(), in.bool(), in.bool(), in.bool(), in.notNegative());
+    }
+
+    private static void writeKept(ByteWriter out, Event.WalKept look) {
+        var disk = look.disk();
+        out.i64(look.lookId());
+        out.i64(disk.sizeBytes());
+        out.i64(disk.availableBytes());
+        out.i64(disk.walBytes());
+        out.i64(disk.leastBytes());
+        out.i64(disk.segmentBytes());
+        out.i64(disk.maxWalBytes());
+        out.i64(disk.keepSizeBytes());
+        out.bool(disk.limitIsSet());
+        out.i64(look.archiveBytes());
+        out.i64(look.sinceCheckpointBytes());
+        out.list(look.slots(), (to, kept) -> {
             to.str(kept.slot());
             to.i64(kept.bytes());
+            to.bool(kept.ours());
+            to.bool(kept.forNode());
             to.bool(kept.connected());
+            to.i64(kept.unreadMillis());
         });
     }
 
@@ -445,9 +461,9 @@ public final class HostEventCodec {
                 begin(out, 19, now);
                 out.str(why);
             }
-            case Event.RoomIsShort room -> {
+            case Event.WalKept look -> {
                 begin(out, 21, now);
-                writeRoom(out, room);
+                writeKept(out, look);
             }
             case Event.WritesSeen(var commitsEnd, var diskWaits, var slowWriteMillis, var diskLoaded) -> {
                 begin(out, 30, now);

@@ -10,7 +10,6 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import pgreplica.base.Lsn;
 import pgreplica.node.message.Action;
-import pgreplica.node.message.Event;
 import pgreplica.node.message.SyncWish;
 import pgreplica.node.message.SyncWish.Mode;
 
@@ -111,10 +110,10 @@ class LastCopiesTest {
         assertThat(lastAnswer().ok()).isTrue();
     }
 
+    /** The disk is short, but not down to its last reserve. */
     private boolean losesItsSlot(String node) {
-        cluster.give("n1", new Event.RoomIsShort(5, 99 * MB, 100 * MB, 16 * MB,
-                List.of(new Event.KeptWal("pg_replica_" + node, 200 * MB, true))));
-        return cluster.last("n1", Action.GiveUpSlot.class).isPresent();
+        return !ShortOfRoomTest.answer(cluster, "n1", ShortOfRoomTest.disk(340, false), 0,
+                ShortOfRoomTest.slow("pg_replica_" + node, 200)).slots().isEmpty();
     }
 
     @Test

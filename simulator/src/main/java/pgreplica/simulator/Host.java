@@ -86,8 +86,9 @@ final class Host {
     /** When the host last read the operators' settings. */
     long wishedMillis;
     boolean witness;
+    /** Empty while the disk of {@code pg_wal} has no end. */
+    Optional<WalDisk> walDisk = Optional.empty();
     String zone = "";
-    String givenUpSlot = "";
     String collation = "libc 2.36";
     boolean mismatchAllowed;
     /** Chance that the machine was given other libraries while it was off. */
@@ -243,6 +244,11 @@ final class Host {
         session = Optional.empty();
         life++;
         wakeSetMillis = Long.MAX_VALUE;
+    }
+
+    /** The position before which this server has removed its WAL. */
+    long oldestWal() {
+        return walDisk.map(WalDisk::oldest).orElse(0L);
     }
 
     boolean isRunning() {
@@ -502,7 +508,7 @@ final class Host {
             case Action.AllowReplication(var names) -> postgres.admit(names);
             case Action.SetSync(var setting, var again) -> postgres.sync.set(setting, again);
             case Action.ReadFiles() -> postgres.sync.readers.hangUp();
-            case Action.GiveUpSlot(_, var slot) -> givenUpSlot = slot;
+            case Action.MakeRoom answer -> walDisk.ifPresent(small -> small.makeRoom(answer));
             case Action.HoldWrites hold -> planned.hold(hold);
             case Action.AllowReads reads -> postgres.sync.allowsReads = reads.allowed();
             case Action.Vouch vouch -> postgres.reads.vouch(vouch);

@@ -543,8 +543,8 @@ final class Postgres {
                 new Lsn(data.wal.end()), proven, isStreaming(),
                 receiver.upstream(), new Timeline(branch.parentTimeline()),
                 branch.parentTimeline() == 0 ? Lsn.ZERO : new Lsn(branch.start()), data.checkpointBranch == branch.id(),
-                data.pristine, flags, data.identity, data.slots, primary ? receivers() : List.of(), Lsn.ZERO,
-                promotion.failure());
+                data.pristine, flags, data.identity, data.slots, primary ? receivers() : List.of(),
+                new Lsn(host.oldestWal()), promotion.failure());
     }
 
     List<Receiver> receivers() {

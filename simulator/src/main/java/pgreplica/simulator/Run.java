@@ -179,9 +179,8 @@ final class Run implements Story {
         boolean possible = world.hosts.stream().allMatch(host -> host.present && host.upgradesAtBoot == 0)
                 && world.hosts.stream().filter(host -> !host.witness).count() > 1 && world.everyHostVotes();
         if (!possible || !dice.chance(0.3)) return;
-        var shortages = new Shortages(world, dice);
-        if (dice.chance(0.5)) shortages.fillDiskWithWal();
-        else shortages.stopReplay();
+        if (dice.chance(0.5)) new WalBurst(world, dice).happen();
+        else new Shortages(world).stopReplay();
         recoverWithin(RECOVERY_MILLIS, "after a shortage");
     }
 

@@ -136,7 +136,7 @@ final class WalReceiver {
             return streaming && admitted && upstream.postgres.startNumber() == upstreamStart;
         if (!admitted || !world.network.dataFlows(host, upstream)) return false;
         if (upstream.load.isUnreachable || !streaming && upstream.load.refusesLogins) return false;
-        if (upstream.load.refusesStandbys) return false;
+        if (upstream.load.refusesStandbys || postgres.wal().end() < upstream.oldestWal()) return false;
         // The receiver checks a late write itself: nobody could know of it when the node was told to follow (A1).
         if (wroteLate && !postgres.wal().isPrefixOf(upstream.postgres.wal())) return false;
         if (!streaming) {

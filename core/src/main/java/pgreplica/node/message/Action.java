@@ -108,8 +108,14 @@ public sealed interface Action {
     /** The primary's {@link Event.LogicalSlotsSeen}, for the host to write down. */
     record NoteLogicalSlots(String list) implements ForUsers {}
 
-    /** The answer to {@link Event.RoomIsShort}: the slot is dropped, whoever reads from it, and its WAL removed. */
-    record GiveUpSlot(long lookId, String slot) implements ForUsers {}
+    /**
+     * The answer to {@link Event.WalKept}.
+     *
+     * @param slots   to be given up, whoever reads from them: ours are dropped, and others invalidated
+     * @param atOnce  their WAL cannot wait for the next ordinary checkpoint
+     * @param warning for {@code check()}; empty if there is none
+     */
+    record MakeRoom(long lookId, List<String> slots, boolean atOnce, String warning) implements ForUsers {}
 
     /** Replaces all tables of one page. */
     record Publish(Page page, List<Table> tables) implements ForUsers {}

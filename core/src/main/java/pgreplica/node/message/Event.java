@@ -110,20 +110,35 @@ public sealed interface Event {
             int failures, int refusals) implements Event {}
 
     /**
-     * Several times a second while the disk of {@code pg_wal} has less room than it should.
+     * Again and again while a slot or the archive keeps old WAL. Each amount is counted back from the end of the WAL,
+     * and is equal for all who need the same oldest segment.
      *
-     * @param leastBytes the room that it should have
-     * @param slots      those of other nodes, and the copies of the primary's other slots
+     * @param archiveBytes         back to the first segment that this server has still to archive itself
+     * @param sinceCheckpointBytes back to where the last complete checkpoint or restartpoint began
      */
-    record RoomIsShort(long lookId, long availableBytes, long leastBytes, long segmentBytes, List<KeptWal> slots)
+    record WalKept(long lookId, WalDisk disk, long archiveBytes, long sinceCheckpointBytes, List<KeptWal> slots)
             implements Event {}
+
+    /**
+     * The file system of {@code pg_wal}, and the settings that say how much of it WAL takes.
+     *
+     * @param walBytes      all segments that are there, needed or not
+     * @param leastBytes    the room that should stay free
+     * @param maxWalBytes   {@code max_wal_size}
+     * @param keepSizeBytes {@code wal_keep_size}
+     * @param limitIsSet    a user has set {@code max_slot_wal_keep_size}
+     */
+    record WalDisk(long sizeBytes, long availableBytes, long walBytes, long leastBytes, long segmentBytes,
+            long maxWalBytes, long keepSizeBytes, boolean limitIsSet) {}
 
     /**
      * The WAL that a slot keeps.
      *
-     * @param connected somebody reads from the slot
+     * @param ours         pg_replica has made the slot here, and makes it anew
+     * @param forNode      its reader is a node, of this cluster or of one that follows it
+     * @param unreadMillis for how long nobody has read from it
      */
-    record KeptWal(String slot, long bytes, boolean connected) {}
+    record KeptWal(String slot, long bytes, boolean ours, boolean forNode, boolean connected, long unreadMillis) {}
 
     /**
      * Again and again while replay or a promotion cannot go on here, and after the restart until
