@@ -69,6 +69,16 @@ groups:
             WAL may be missing or partial in the archive. Take a base backup from the primary. See
             docs/backup.md#the-archive-after-a-failover
 
+      - alert: PgReplicaSlotLost
+        expr: max by (namespace, job) (pg_replica_check_problem{check=~"lost slots|slots left behind"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }} has lost a replication slot, and its reader receives nothing"
+          description: >-
+            check() names the slot. Drop it, and set its reader up anew. See docs/troubleshooting.md#a-slot-is-lost
+
       - alert: PgReplicaFailedOver
         # The timeline makes each failover an alert of its own.
         expr: time() - max by (namespace, job, timeline, cause) (pg_replica_last_failover_time_seconds > 0) < 900

@@ -163,6 +163,23 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 15m
 
+  - name: a lost slot, also after a failover, until it is dropped
+    interval: 1m
+    input_series:
+      - {series: 'pg_replica_check_problem{job="pg_replica", instance="db1", check="lost slots"}', values: '1x5 0x15'}
+      - {series: 'pg_replica_check_problem{job="pg_replica", instance="db2", check="slots left behind"}', values: '0x5 1x5 0x9'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - {labels: '{alertname="PgReplicaSlotLost"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{alertname="PgReplicaSlotLost"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+
   - name: a pause that was forgotten, a problem that nobody mends, a check that hangs
     interval: 1m
     input_series:

@@ -15,7 +15,6 @@
 
 #include "assistant/assistant.h"
 #include "base/clock.h"
-#include "remote/other_cluster.h"
 #include "state/findings.h"
 #include "wal/timeline_history.h"
 
@@ -51,8 +50,8 @@ static bool
 is_watched(const ReplicationSlot *slot, XLogRecPtr fork)
 {
 	return SlotIsPhysical(slot) && slot->data.persistency == RS_PERSISTENT && !pgr_slot_is_ours(slot) &&
-		   strncmp(NameStr(slot->data.name), PGR_FOLLOWER_PREFIX, strlen(PGR_FOLLOWER_PREFIX)) != 0 &&
-		   ((slot->data.restart_lsn > fork && !pgr_slot_is_of_delayed_standby(slot)) || PgrSlotIsLost(slot));
+		   !pgr_slot_is_of_follower(slot) && !PgrSlotIsLost(slot) && slot->data.restart_lsn > fork &&
+		   !pgr_slot_is_of_delayed_standby(slot);
 }
 
 void

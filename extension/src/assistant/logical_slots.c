@@ -58,9 +58,12 @@ pgr_slot_fate(const ReplicationSlot *slot)
 	if (!slot->in_use || slot->data.persistency != RS_PERSISTENT ||
 		sscanf(NameStr(slot->data.name), "pg_%*[0-9]_sync_%*[0-9]_%1[0-9]", digit) == 1)
 		return PGR_SLOT_ANY;
+	/* A lost physical slot is listed, too.  It has no copies, and the next primary has to report it. */
+	if (PgrSlotIsLost(slot))
+		return pgr_slot_is_ours(slot) || pgr_slot_is_of_follower(slot) ? PGR_SLOT_ANY : PGR_SLOT_INVALID;
 	if (SlotIsPhysical(slot))
 		return slot->data.two_phase ? PGR_SLOT_LEFT_BEHIND : PGR_SLOT_ANY;
-	return PgrSlotIsLost(slot) ? PGR_SLOT_INVALID : pgr_is_failover_slot(slot) ? PGR_SLOT_COPIED : PGR_SLOT_UNCOPIED;
+	return pgr_is_failover_slot(slot) ? PGR_SLOT_COPIED : PGR_SLOT_UNCOPIED;
 }
 
 /* Without locks, for the voting loop: a slot that changes meanwhile is listed right the next time. */
@@ -161,7 +164,7 @@ keep_name_taken(char *entry, bool own)
 	if (MyReplicationSlot != NULL)
 		ReplicationSlotRelease();
 	ereport(WARNING,
-			(errmsg("logical slot \"%s\" was left behind by a change of the primary", name),
+			(errmsg("replication slot \"%s\" was left behind by a change of the primary", name),
 			 taken ? errhint("Its reader fails until you repair that: see pg_replica.check().")
 				   : errdetail("Its name could not be kept, which holds up all logical readers of a primary: %s.",
 							   detail)));

@@ -13,7 +13,7 @@ typedef enum PgrSlotFate
 	PGR_SLOT_ANY = 0, /* physical, temporary, or for the first copy of a subscription's table */
 	PGR_SLOT_COPIED = '+',
 	PGR_SLOT_UNCOPIED = '-',
-	PGR_SLOT_INVALID = '?',
+	PGR_SLOT_INVALID = '?',	   /* a user's slot that is lost, also a physical one */
 	PGR_SLOT_LEFT_BEHIND = '!' /* a physical slot that keeps the name of a logical one taken */
 } PgrSlotFate;
 

@@ -332,7 +332,7 @@ report_idle_slots(PgrReport *to)
 			"their readers receive no WAL from this server, so a standby among them answers with old data",
 			"Start their readers, or drop the slots. If a standby runs and does not follow, rebuild it: see "
 			"\"Rebuild an external standby\" in layouts.md. A delayed standby connects only when its delay is over, "
-			"and needs nothing unless its slot's wal_status is lost.");
+			"and needs nothing.");
 }
 
 static const PgrNode *
