@@ -33,6 +33,12 @@ superuser(void)
 	return is_superuser;
 }
 
+bool
+pgr_certificate_is_self_made(void)
+{
+	return true;
+}
+
 void
 pgr_check_report(PgrReport *to, const char *setting, const char *value, bool ok, const char *problem, const char *fix)
 {
@@ -46,6 +52,8 @@ GetConfigOption(const char *name, bool missing_ok, bool restrict_privileged)
 {
 	if (strcmp(name, "archive_mode") == 0)
 		return archive_mode;
+	if (strcmp(name, "log_line_prefix") == 0)
+		return "db1 %m [%-5p] %q%u@%d 100%% %";
 	if (strcmp(name, "archive_command") == 0)
 		return archive_command;
 	return strcmp(name, "shared_preload_libraries") == 0 ? "pg_replica, $libdir/auto_explain.so,\"auto_explain\""
@@ -168,6 +176,7 @@ test_values(void)
 {
 	strlcpy(said, value_of("shared_preload_libraries"), sizeof(said));
 	CHECK(strcmp(said, "auto_explain, pg_replica") == 0);
+	CHECK(strcmp(value_of("log_line_prefix"), "%m%p%q%u%d%%") == 0);
 	CHECK(strcmp(value_of("archive_mode"), "on, without archive_command") == 0);
 	archive_command = "/bin/true";
 	CHECK(strcmp(value_of("archive_mode"), "on, but archive_command does nothing") == 0);

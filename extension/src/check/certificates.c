@@ -1,12 +1,14 @@
 /*
  * check/certificates.c
- *		Certificates of the nodes that expire soon.  Open streams outlast that, so it would show at the next failover.
+ *		The operator's certificate that this server lacks, and certificates of the nodes that expire soon.  Open
+ *		streams outlast an expiry, so it would show at the next failover.
  */
 #include "postgres.h"
 
 #include "libpq-fe.h"
 
 #include "check/subjects.h"
+#include "settings/certificate.h"
 
 #ifdef USE_OPENSSL
 #include <openssl/ssl.h>
@@ -51,4 +53,15 @@ pgr_report_certificates(PgrReport *to, const char *node, const PgrQuery *query)
 	if (SSL_get_certificate(ssl) != NULL)
 		report_expiry(to, psprintf("client certificate for %s", node), SSL_get_certificate(ssl));
 #endif
+}
+
+void
+pgr_report_own_certificate(PgrReport *to)
+{
+	char *problem = pgr_certificate_problem();
+
+	if (problem != NULL)
+		pgr_check_report(to, "server certificate", "", false, problem,
+						 "Provide the files for both ssl_cert_file and ssl_key_file, set ssl = on, and reload. To use "
+						 "the self-made certificate, remove both files and both settings, and restart.");
 }

@@ -434,6 +434,7 @@ pgr_check_report_all(PgrReport *to)
 						 "Make room there, on all nodes: a standby with a full disk stops replaying.");
 		report_loaded_files(to);
 		report_next_start(to);
+		pgr_report_own_certificate(to);
 		pgr_report_load(to);
 		pgr_report_limits(to);
 		pgr_report_cpu(to);

@@ -51,4 +51,7 @@ extern void pgr_check_refuse_unlogged(void);
 /* check/certificates.c: those of an open connection to a node, if they expire soon. */
 extern void pgr_report_certificates(PgrReport *to, const char *node, const PgrQuery *query);
 
+/* check/certificates.c: this server has only a part of the operator's certificate and key, or does not serve them. */
+extern void pgr_report_own_certificate(PgrReport *to);
+
 #endif /* PGR_SUBJECTS_H */

@@ -2,8 +2,8 @@
  * settings/certificate.c
  *		A node has ssl = on by default, and a certificate of its own unless the operator gives it one.
  *
- * Nothing goes into the configuration files, so a base backup still starts on a plain server.  Nobody verifies the
- * certificate: channel binding ties it to the nodes' password.
+ * Nothing goes into the configuration files, so a base backup still starts on a plain server.  The nodes do not verify
+ * the certificate: channel binding ties it to their password.
  */
 #include "postgres.h"
 
@@ -22,14 +22,31 @@
 #include "settings/settings.h"
 
 #define FILE_NAME "tls.pem"
+#define SELF_MADE "pg_replica serves its self-made certificate"
 
 static char *own_file;
 
 /* The values of the two settings.  PostgreSQL's variables have the files that are in use. */
 static char *named_certificate, *named_key;
 
+/* The operator's last complete pair of files.  Both are empty while the node serves its own certificate. */
+static char paired_certificate[MAXPGPATH], paired_key[MAXPGPATH];
+
 /* The operator has turned ssl off, so the files that the settings name may be long gone. */
 static bool was_off = false;
+
+/* Among trusted certificates with the same subject, OpenSSL tries only the first.  Two sites can share node names. */
+static bool
+name_subject(X509 *certificate)
+{
+	char name[64];
+	uint32 unique;
+
+	return pg_strong_random(&unique, sizeof(unique)) &&
+		   snprintf(name, sizeof(name), "pg_replica %.40s %08x", pgr_node_name, unique) > 0 &&
+		   X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_ASC,
+									  (const unsigned char *) name, -1, -1, 0);
+}
 
 static bool
 make_certificate(const char *path)
@@ -45,9 +62,7 @@ make_certificate(const char *path)
 				EVP_PKEY_keygen(maker, &key) > 0 && X509_set_version(certificate, 2) &&
 				ASN1_INTEGER_set(X509_get_serialNumber(certificate), 1) &&
 				X509_gmtime_adj(X509_getm_notBefore(certificate), 0) &&
-				ASN1_TIME_set_string(X509_getm_notAfter(certificate), "99991231235959Z") &&
-				X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_ASC,
-										   (const unsigned char *) "pg_replica", -1, -1, 0) &&
+				ASN1_TIME_set_string(X509_getm_notAfter(certificate), "99991231235959Z") && name_subject(certificate) &&
 				X509_set_issuer_name(certificate, X509_get_subject_name(certificate)) &&
 				X509_set_pubkey(certificate, key) && X509_sign(certificate, key, EVP_sha256()) &&
 				PEM_write_bio_X509(out, certificate) && PEM_write_bio_PrivateKey(out, key, NULL, NULL, 0, NULL, NULL) &&
@@ -89,14 +104,60 @@ pgr_certificate_is_operators(const char *path)
 	return (!was_off && strcmp(path, "server.crt") != 0 && strcmp(path, "server.key") != 0) || pgr_file_exists(path);
 }
 
-/* The operator's files count only as a pair, so they can be named one after the other. */
+/* Debian's key counts only beside another certificate than Debian's. */
+static bool
+is_operators_key(const char *key, bool has_certificate)
+{
+	return pgr_certificate_is_operators(key) && (has_certificate || strstr(key, "/ssl-cert-snakeoil.key") == NULL);
+}
+
+/*
+ * The operator's files come into use only as a pair, so they can be named one after the other.  They stay in use until
+ * both settings are taken back.  If one is missing before that, PostgreSQL's reload fails and keeps what is loaded.
+ */
 static void
 choose_files(const char *certificate, const char *key)
 {
-	bool is_own = !pgr_certificate_is_operators(certificate) || !pgr_certificate_is_operators(key);
+	bool was_paired = paired_certificate[0] != '\0';
+	bool has_certificate =
+		pgr_certificate_is_operators(certificate) || (was_paired && strcmp(certificate, paired_certificate) == 0);
+	bool has_key = is_operators_key(key, has_certificate) || (was_paired && strcmp(key, paired_key) == 0);
+	bool is_own = was_paired ? !has_certificate && !has_key : !has_certificate || !has_key;
 
+	if (is_own && was_paired && !IsUnderPostmaster)
+		ereport(LOG, (errmsg(SELF_MADE ", because ssl_cert_file and ssl_key_file no longer name other files")));
+	if (is_own || (has_certificate && has_key))
+	{
+		strlcpy(paired_certificate, is_own ? "" : certificate, MAXPGPATH);
+		strlcpy(paired_key, is_own ? "" : key, MAXPGPATH);
+	}
 	ssl_cert_file = is_own ? own_file : unconstify(char *, certificate);
 	ssl_key_file = is_own ? own_file : unconstify(char *, key);
+}
+
+bool
+pgr_certificate_is_self_made(void)
+{
+	return ssl_cert_file == own_file;
+}
+
+char *
+pgr_certificate_problem(void)
+{
+	bool has_certificate, has_key;
+
+	if (named_certificate == NULL || !EnableSSL)
+		return NULL;
+	has_certificate = pgr_certificate_is_operators(named_certificate);
+	has_key = is_operators_key(named_key, has_certificate);
+	if (has_certificate && has_key)
+		return pgr_certificate_is_self_made() ? SELF_MADE " until a restart, although your files are there" : NULL;
+	if (pgr_certificate_is_self_made() && !has_certificate && !has_key)
+		return NULL;
+	return psprintf("the file for %s is missing, so %s", has_certificate ? "ssl_key_file" : "ssl_cert_file",
+					pgr_certificate_is_self_made()
+						? SELF_MADE
+						: "the server keeps the loaded certificate, and would serve a self-made one after a restart");
 }
 
 static void
@@ -176,4 +237,6 @@ pgr_certificate_use(const char *directory)
 	PgrSettingAs(bool, ssl)->boot_val = true;
 	SetConfigOption("ssl", EnableSSL || ssl->source == PGC_S_DEFAULT ? "on" : "off", PGC_POSTMASTER,
 					Max(ssl->source, PGC_S_DYNAMIC_DEFAULT));
+	if (EnableSSL && pgr_certificate_is_self_made())
+		ereport(LOG, (errmsg("%s", pgr_certificate_problem() != NULL ? pgr_certificate_problem() : SELF_MADE)));
 }

@@ -22,6 +22,12 @@ extern void pgr_certificate_use(const char *directory);
 /* Whether a value of ssl_cert_file or ssl_key_file names a file that the operator has chosen. */
 extern bool pgr_certificate_is_operators(const char *path);
 
+/* Whether the server goes by the node's own certificate. */
+extern bool pgr_certificate_is_self_made(void);
+
+/* Why the operator's files are not served, or would not be after a restart; or NULL. */
+extern char *pgr_certificate_problem(void);
+
 /* Whether the signature of the certificate in this file has no hash function for channel binding, as with Ed25519. */
 extern bool pgr_certificate_cannot_bind(const char *path);
 

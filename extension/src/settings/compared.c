@@ -12,6 +12,7 @@
 #include "storage/lock.h"
 #include "utils/guc.h"
 
+#include "settings/certificate.h"
 #include "settings/compared.h"
 #include "settings/settings.h"
 
@@ -19,6 +20,7 @@
 #define LIMITS "statements or sessions end sooner or later than now"
 #define DURABILITY "commits may be less safe against a loss, or slower"
 #define LIBRARIES "functions and settings of the missing library do not work"
+#define AUDIT "the server log records other things, which an audit may miss"
 
 const PgrCompared pgr_compared[] = {
 	{"server_version", PGR_FIRST_WORD, "another release of PostgreSQL serves",
@@ -29,9 +31,9 @@ const PgrCompared pgr_compared[] = {
 	 "Give all nodes the same max_locks_per_transaction, max_connections, max_prepared_transactions, "
 	 "max_worker_processes, max_wal_senders and autovacuum_max_workers (from PostgreSQL 18 on, "
 	 "autovacuum_worker_slots), and restart them; or name lock table in pg_replica.expected_differences."},
-	{"shared_preload_libraries", PGR_LIBRARIES, LIBRARIES},
-	{"session_preload_libraries", PGR_LIBRARIES, LIBRARIES},
-	{"local_preload_libraries", PGR_LIBRARIES, LIBRARIES},
+	{"shared_preload_libraries", PGR_LIST, LIBRARIES},
+	{"session_preload_libraries", PGR_LIST, LIBRARIES},
+	{"local_preload_libraries", PGR_LIST, LIBRARIES},
 	{"wal_level", PGR_AS_IT_IS, "logical replication ends unless it is logical"},
 	{"archive_mode", PGR_ARCHIVING, "WAL may be missing in the archive, and with it every restore to a later moment"},
 	{"summarize_wal", PGR_AS_IT_IS, "incremental backups fail where it was off"},
@@ -45,6 +47,11 @@ const PgrCompared pgr_compared[] = {
 	{"pg_replica.health_check_command", PGR_WHETHER_SET, "the new primary is not checked where it is not set"},
 	{"pg_replica.http_listen", PGR_WHETHER_SET, "load balancers do not find the new primary where it is not set"},
 	{"ssl", PGR_AS_IT_IS, "clients that demand TLS are refused where it is off"},
+	{"ssl_cert_file", PGR_CERTIFICATE, "clients that verify the server are refused where its certificate is self-made",
+	 "Give each node your certificate and its key, and reload; or, if this is planned, name ssl_cert_file in "
+	 "pg_replica.expected_differences on all nodes."},
+	{"ssl_ca_file", PGR_WHETHER_SET, "clients cannot log in with a certificate where it is not set"},
+	{"ssl_crl_file", PGR_WHETHER_SET, "revoked certificates of clients may be accepted where it is not set"},
 	{"ssl_min_protocol_version", PGR_AS_IT_IS, "old clients may be refused"},
 	{"password_encryption", PGR_AS_IT_IS, "new passwords are stored otherwise, and old clients may not know the way"},
 	{"autovacuum", PGR_AS_IT_IS, "tables are not vacuumed where it is off"},
@@ -74,12 +81,28 @@ const PgrCompared pgr_compared[] = {
 	{"transaction_timeout", PGR_AS_IT_IS, LIMITS},
 	{"idle_in_transaction_session_timeout", PGR_AS_IT_IS, LIMITS},
 	{"idle_session_timeout", PGR_AS_IT_IS, LIMITS},
+	{"log_statement", PGR_AS_IT_IS, AUDIT},
+	{"log_connections", PGR_LIST, AUDIT},
+	{"log_disconnections", PGR_AS_IT_IS, AUDIT},
+	{"log_replication_commands", PGR_AS_IT_IS, AUDIT},
+	{"log_min_messages", PGR_LIST, AUDIT},
+	{"log_min_error_statement", PGR_AS_IT_IS, AUDIT},
+	{"log_error_verbosity", PGR_AS_IT_IS, AUDIT},
+	{"log_line_prefix", PGR_ESCAPES, AUDIT},
+	{"log_destination", PGR_LIST, AUDIT},
+	{"logging_collector", PGR_AS_IT_IS, AUDIT},
+	{"pgaudit.log", PGR_LIST, AUDIT},
+	{"pgaudit.role", PGR_AS_IT_IS, AUDIT},
+	{"pgaudit.log_catalog", PGR_AS_IT_IS, AUDIT},
+	{"pgaudit.log_parameter", PGR_AS_IT_IS, AUDIT},
+	{"pgaudit.log_relation", PGR_AS_IT_IS, AUDIT},
+	{"pgaudit.log_statement", PGR_AS_IT_IS, AUDIT},
 };
 const int pgr_n_compared = lengthof(pgr_compared);
 
 /* "$libdir/b.so, a" is "a, b". */
 static char *
-libraries_in(const char *value)
+items_in(const char *value)
 {
 	char *names[256];
 	int n = 0;
@@ -104,6 +127,21 @@ libraries_in(const char *value)
 		if (i == 0 || strcmp(names[i], names[i - 1]) != 0)
 			appendStringInfo(&sorted, "%s%s", sorted.len == 0 ? "" : ", ", names[i]);
 	return sorted.data;
+}
+
+/* "db1 %m [%-5p] " is "%m%p". */
+static char *
+escapes_in(const char *value)
+{
+	char *escapes = "";
+
+	while ((value = strchr(value, '%')) != NULL)
+	{
+		value += 1 + strspn(value + 1, "-0123456789");
+		if (*value != '\0')
+			escapes = psprintf("%s%%%c", escapes, *value++);
+	}
+	return pstrdup(escapes);
 }
 
 static bool
@@ -141,7 +179,8 @@ pgr_compared_value(const PgrCompared *compared)
 
 	if (compared->as == PGR_LOCKS)
 		return psprintf(INT64_FORMAT " locks", (int64) max_locks_per_xact * (MaxBackends + max_prepared_xacts));
-	if (setting == NULL || value == NULL)
+	/* A library that is not loaded has left its settings as they were written. */
+	if (setting == NULL || value == NULL || (setting->flags & GUC_CUSTOM_PLACEHOLDER) != 0)
 		return NULL;
 	switch (compared->as)
 	{
@@ -149,8 +188,12 @@ pgr_compared_value(const PgrCompared *compared)
 			return pnstrdup(value, strcspn(value, " "));
 		case PGR_WHETHER_SET:
 			return pstrdup(value[0] != '\0' ? "set" : "not set");
-		case PGR_LIBRARIES:
-			return libraries_in(value);
+		case PGR_LIST:
+			return items_in(value);
+		case PGR_ESCAPES:
+			return escapes_in(value);
+		case PGR_CERTIFICATE:
+			return pstrdup(pgr_certificate_is_self_made() ? "self-made" : "the operator's");
 		case PGR_ARCHIVING:
 			return pstrdup(archiving(value));
 		case PGR_SYNC:

@@ -3,7 +3,7 @@
  *		Settings that make a server behave otherwise, should it become the primary.
  *
  * Not among them is what may well differ from server to server: addresses,
- * paths, memory, costs, logging.
+ * paths, memory, costs, and logging that serves only to tune.
  */
 #ifndef PGR_COMPARED_H
 #define PGR_COMPARED_H
@@ -13,10 +13,12 @@ typedef enum PgrComparedAs
 	PGR_AS_IT_IS,
 	PGR_FIRST_WORD,
 	PGR_WHETHER_SET,
-	PGR_LIBRARIES, /* in any order, from any directory */
-	PGR_ARCHIVING, /* archive_mode, and whether anything is done then */
-	PGR_LOCKS,	   /* no setting: the number of locks for which the server has room */
-	PGR_SYNC	   /* pg_replica.sync_mode, and for how many standbys */
+	PGR_LIST,		 /* in any order; libraries from any directory */
+	PGR_ESCAPES,	 /* which escapes with a percent sign it has: the rest may name the host */
+	PGR_CERTIFICATE, /* whether it is the self-made one */
+	PGR_ARCHIVING,	 /* archive_mode, and whether anything is done then */
+	PGR_LOCKS,		 /* no setting: the number of locks for which the server has room */
+	PGR_SYNC		 /* pg_replica.sync_mode, and for how many standbys */
 } PgrComparedAs;
 
 typedef struct PgrCompared
@@ -30,7 +32,7 @@ typedef struct PgrCompared
 extern const PgrCompared pgr_compared[];
 extern const int pgr_n_compared;
 
-/* The setting's value here as it is compared, palloc'd; NULL if this version of PostgreSQL does not have it. */
+/* The setting's value here as it is compared, palloc'd; NULL if this server does not have it. */
 extern char *pgr_compared_value(const PgrCompared *compared);
 
 #endif /* PGR_COMPARED_H */

@@ -50,6 +50,24 @@ class DifferencesTest {
         });
     }
 
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void whatAnAuditReliesOnIsComparedAndTheTuningOfAHostIsNot() throws Exception {
+        SharedCluster.use(cluster -> {
+            var odd = cluster.awaitPrimary();
+            var prefix = "big host " + odd.sql("show log_line_prefix").single();
+            reload(odd, Map.of("log_statement", "ddl", "log_line_prefix", prefix, "work_mem", "64MB",
+                    "random_page_cost", "1.1", "log_min_duration_statement", "1h"));
+            awaitOnAll(cluster, "log_statement", odd + ": ddl");
+            assertThat(problems(odd)).isEqualTo("log_statement");
+            assertThat(odd.sql("select pg_replica.switchover('" + cluster.others(odd).getFirst() + "', dry_run => true)")
+                    .single()).contains("can take over");
+            reload(odd, Map.of());
+            awaitOnAll(cluster, "differences between nodes", NONE);
+        });
+    }
+
     /** A function that was made on the primary needs its library on each server. */
     @Test
     @Guards(P11)

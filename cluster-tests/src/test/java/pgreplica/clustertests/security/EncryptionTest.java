@@ -103,9 +103,77 @@ public class EncryptionTest {
             awaitServed(node, own);
             node.sql("postgres", "call pg_replica.set('ssl_key_file', '" + chosen + "')", LIMIT);
             awaitServed(node, chosen);
+            // Half a pair is no reason to give up the loaded certificate.
+            long mark = node.logMark();
             node.sql("postgres", "call pg_replica.set('ssl_cert_file', '" + snakeoil + "')", LIMIT);
+            node.awaitLog("SSL configuration was not reloaded", mark, LIMIT);
+            assertThat(logIn(node, node, "sslmode=verify-ca sslrootcert=" + chosen)).isEqualTo("in");
+            var debiansKey = certificate(node, "ssl-cert-snakeoil.key", "rsa:2048");
+            node.sql("postgres", "call pg_replica.set('ssl_key_file', '" + debiansKey + "')", LIMIT);
             awaitServed(node, own);
+            assertThat(node.logSince(mark)).contains("serves its self-made certificate, because");
+            assertThat(problemOf(node, "server certificate")).isEmpty();
         }
+    }
+
+    @Test
+    @Guards({P11, P12})
+    void aMissingFileNeverSwapsTheCertificateInSilence() throws IOException {
+        try (var cluster = Cluster.of(2).set("ssl", "on").start()) {
+            var node = cluster.awaitWhole().awaitPrimary();
+            var other = cluster.others(node).getFirst();
+            node.sql("create extension if not exists pg_replica");
+            var pem = Path.of(certificate(node, "chosen.pem", "rsa:2048"));
+            var files = List.of(node.files().data().resolve("server.crt"), node.files().data().resolve("server.key"));
+            for (var file : files) {
+                Account.forServers().own(Files.copy(pem, file));
+                SecretTest.reload(node);
+                if (file.equals(files.getFirst()))
+                    assertThat(problemOf(node, "server certificate")).contains("ssl_key_file is missing", "self-made");
+            }
+            var verified = "sslmode=verify-ca sslrootcert=" + pem;
+            Await.condition("the other node is found to lack it", LIMIT,
+                    () -> problemOf(other, "ssl_cert_file").contains("the nodes differ"), other::describe);
+            assertThat(problemOf(node, "server certificate")).isEmpty();
+
+            for (var file : files.reversed()) {
+                long mark = node.logMark();
+                Files.delete(file);
+                node.sql("select pg_reload_conf()");
+                node.awaitLog("SSL configuration was not reloaded", mark, LIMIT);
+                assertThat(logIn(node, node, verified)).isEqualTo("in");
+                assertThat(problemOf(node, "server certificate")).contains("keeps the loaded certificate");
+            }
+        }
+    }
+
+    @Test
+    @Guards(P12)
+    void aClientVerifiesEachSelfMadeCertificateAndOnlyAnOperatorReplacesOne() throws IOException {
+        try (var cluster = Cluster.of(2).start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var standby = cluster.others(primary).getFirst();
+            var recipes = Recipe.in(PAGE, "Let clients verify the self-made certificates");
+            var first = recipes.getFirst().outputOn(cluster, standby);
+            var roots = Files.writeString(cluster.blueprint().home().resolve("root.crt"),
+                    recipes.getFirst().outputOn(cluster, primary) + first);
+            assertThat(roots).content().doesNotContain("KEY");
+            for (var node : cluster.nodes())
+                assertThat(logIn(primary, node, "sslmode=verify-ca sslrootcert=" + roots)).isEqualTo("in");
+
+            standby.restart();
+            standby.awaitStreaming(LIMIT);
+            assertThat(recipes.getFirst().outputOn(cluster, standby)).isEqualTo(first);
+            recipes.getLast().followOn(cluster, standby);
+            standby.restart();
+            standby.awaitStreaming(LIMIT);
+            assertThat(recipes.getFirst().outputOn(cluster, standby)).contains("BEGIN CERTIFICATE").isNotEqualTo(first);
+        }
+    }
+
+    private static String problemOf(Node node, String row) {
+        return String.join("",
+                node.sql("select problem from pg_replica.check() where not ok and setting = '" + row + "'").column(0));
     }
 
     @Test
