@@ -252,17 +252,18 @@ given(const char *text)
 static void
 test_secret(void)
 {
-	char *secret = pgr_secret_new(0xC0FFEE);
+	char *secret = pgr_secret_new("00c0ffee12345678");
 	uint64 system_identifier = 0;
 	int major = 0;
-	uint32 trust = 0;
 
-	CHECK(pgr_secret_trust(secret, &trust) && trust == 0xC0FFEE);
-	CHECK(!pgr_secret_trust("a secret of our own", &trust));
+	CHECK(strcmp(pgr_secret_trust(secret), "00c0ffee12345678") == 0);
+	CHECK(pgr_secret_trust("a secret of our own") == NULL);
+	/* Up to release 1.8.0, the random part had 48 digits. */
+	CHECK(pgr_secret_trust(pgr_secret_new("0123456789")) == NULL);
 	CHECK(pgr_secret_facts(secret, &major, &system_identifier));
 	CHECK(!pgr_secret_facts("5f0c7a9e31d2b8465f0c7a9e31d2b846", &major, &system_identifier));
 	CHECK(major == PG_VERSION_NUM / 10000 && system_identifier == GetSystemIdentifier());
-	CHECK(strcmp(secret, pgr_secret_new(0xC0FFEE)) != 0);
+	CHECK(strcmp(secret, pgr_secret_new("00c0ffee12345678")) != 0);
 	CHECK(strcmp(given(psprintf(" %.30s\r\n%s\r\n", secret, secret + 30)), secret) == 0);
 	CHECK(says(given(pnstrdup(secret, strlen(secret) - 1)), "the secret is not complete"));
 	CHECK(says(given(pnstrdup(secret, 40)), "the secret is not complete"));

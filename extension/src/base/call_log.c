@@ -1,6 +1,6 @@
 /*
  * base/call_log.c
- *		The server log names who has called a function that changes the cluster.
+ *		The server log names who has called a function that changes the cluster, and the caller gets its notices.
  *
  * These calls are SELECTs, which log_statement = ddl leaves out.
  */
@@ -11,6 +11,7 @@
 #include "common/ip.h"
 #include "miscadmin.h"
 #include "utils/backend_status.h"
+#include "utils/guc.h"
 
 #include "base/call_log.h"
 
@@ -37,4 +38,12 @@ pgr_call_log(const char *function, const char *arguments)
 			(errmsg("pg_replica: %s(%s) called by role \"%s\"%s from %s", function, arguments, name_of(role),
 					role == login ? "" : psprintf(" (logged in as \"%s\")", name_of(login)), address),
 			 errhidestmt(true), errhidecontext(true)));
+}
+
+void
+pgr_call_show_notices(void)
+{
+	if (client_min_messages > NOTICE)
+		(void) set_config_option("client_min_messages", "notice", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_LOCAL, true, 0,
+								 false);
 }

@@ -115,11 +115,11 @@ extern void pgr_install_recognize_user(PgrInstallation *it);
 /* Creates the role if it is missing, or describes that for the operator. */
 extern void pgr_install_role(const PgrInstallation *it, bool write, StringInfo by_hand);
 
-/* A new secret, which says of which server it is, and what its pgr_trust_checksum() is. */
-extern char *pgr_secret_new(uint32 trust);
+/* A new secret, which says of which server it is, and what its pgr_trust_checksums() are. */
+extern char *pgr_secret_new(const char *trust);
 
 /* A new secret for somebody else to write.  It stays the same until the server restarts. */
-extern char *pgr_secret_proposed(uint32 trust);
+extern char *pgr_secret_proposed(const char *trust);
 
 /* Without what copying adds to it; an error if a part is missing. */
 extern char *pgr_secret_given(const char *text);
@@ -127,13 +127,16 @@ extern char *pgr_secret_given(const char *text);
 /* The version and system identifier of the server that made the secret; false: an operator made it. */
 extern bool pgr_secret_facts(const char *secret, int *major, uint64 *system_identifier);
 
-/* What pgr_trust_checksum() was on that server; false: the secret does not tell. */
-extern bool pgr_secret_trust(const char *secret, uint32 *checksum);
+/* What pgr_trust_checksums() were on that server; NULL: the secret does not tell. */
+extern char *pgr_secret_trust(const char *secret);
 
 /* install/trust.c: errors for a "trust" rule that the new settings would wake, or that the cluster does not have. */
 extern void pgr_trust_refuse_dormant(const PgrInstallation *it);
 extern void pgr_trust_refuse_beyond_cluster(const PgrInstallation *it);
-extern uint32 pgr_trust_checksum(void);
+extern bool pgr_trust_has_rules(void);
+
+/* Eight hexadecimal digits for each "trust" rule; for none or very many, eight for all together. */
+extern char *pgr_trust_checksums(void);
 
 /* The password of the replication user. */
 extern void pgr_secret_password(const char *secret, char password[PGR_PASSWORD_SIZE]);

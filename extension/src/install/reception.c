@@ -173,7 +173,7 @@ note_of_founder(const PgrInstallation *it)
 	while (mode + 1 < lengthof(modes) && pg_strcasecmp(modes[mode], it->sync_mode) != 0)
 		mode++;
 	return mode + NOTE_STANDBY * (standbys != NULL ? atoi(standbys) : it->sync.standbys) +
-		   (pgr_trust_checksum() == pgr_text_checksum("", 0) ? NOTE_NO_TRUST : 0);
+		   (pgr_trust_has_rules() ? 0 : NOTE_NO_TRUST);
 }
 
 void

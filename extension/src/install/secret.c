@@ -5,7 +5,7 @@
  * MAJOR-SYSTEM-RANDOM-CHECK: besides what nobody can guess it says of which
  * server it is, so that join() knows what it joins before any server listens,
  * and a part that was not copied is missed.  To the nodes it is any text.
- * RANDOM ends with a checksum of that server's "trust" rules, unless it has 48 digits, as up to release 1.8.0.
+ * RANDOM ends with checksums of that server's "trust" rules, unless it has 48 digits, as up to release 1.8.0.
  */
 #include "postgres.h"
 
@@ -24,7 +24,7 @@
 #define CHECK_SIZE 8
 
 char *
-pgr_secret_new(uint32 trust)
+pgr_secret_new(const char *trust)
 {
 	uint8 random[RANDOM_SIZE];
 	char hex[2 * RANDOM_SIZE + 1];
@@ -33,13 +33,13 @@ pgr_secret_new(uint32 trust)
 	if (!pg_strong_random(random, sizeof(random)))
 		ereport(ERROR, (errcode(ERRCODE_INTERNAL_ERROR), errmsg("could not generate random values for the secret")));
 	(void) pgr_text_to_hex(random, sizeof(random), hex);
-	text = psprintf("%d-" UINT64_FORMAT "-%s%08x-", PG_VERSION_NUM / 10000, GetSystemIdentifier(), hex, trust);
+	text = psprintf("%d-" UINT64_FORMAT "-%s%s-", PG_VERSION_NUM / 10000, GetSystemIdentifier(), hex, trust);
 	return psprintf("%s%08x", text, pgr_text_checksum(text, strlen(text)));
 }
 
 /* A library that is not preloaded gets the shared memory that the server has left over. */
 char *
-pgr_secret_proposed(uint32 trust)
+pgr_secret_proposed(const char *trust)
 {
 	char *secret = pgr_secret_new(trust);
 	char *kept;
@@ -56,26 +56,27 @@ pgr_secret_proposed(uint32 trust)
 bool
 pgr_secret_facts(const char *secret, int *major, uint64 *system_identifier)
 {
-	char random[48 + 1];
 	unsigned int check;
 	int end = 0;
 
 	/* An operator's own secret may begin with digits, too, and must leave the two results alone. */
-	return sscanf(secret, "%*d-%*[0-9]-%48[0-9a-f]-%8x%n", random, &check, &end) == 2 && secret[end] == '\0' &&
+	return sscanf(secret, "%*d-%*[0-9]-%*[0-9a-f]-%8x%n", &check, &end) == 1 && secret[end] == '\0' &&
 		   end > CHECK_SIZE && check == pgr_text_checksum(secret, end - CHECK_SIZE) &&
 		   sscanf(secret, "%d-" UINT64_FORMAT, major, system_identifier) == 2;
 }
 
-bool
-pgr_secret_trust(const char *secret, uint32 *checksum)
+char *
+pgr_secret_trust(const char *secret)
 {
-	const char *random = strchr(secret, '-');
+	const char *random;
 	uint64 system_identifier;
-	int major;
+	int major, length;
 
-	return pgr_secret_facts(secret, &major, &system_identifier) &&
-		   strcspn(random = strchr(random + 1, '-') + 1, "-") == 2 * RANDOM_SIZE + CHECK_SIZE &&
-		   sscanf(random + 2 * RANDOM_SIZE, "%8x", checksum) == 1;
+	if (!pgr_secret_facts(secret, &major, &system_identifier))
+		return NULL;
+	random = strchr(strchr(secret, '-') + 1, '-') + 1;
+	length = (int) strcspn(random, "-") - 2 * RANDOM_SIZE;
+	return length > 0 && length % CHECK_SIZE == 0 ? pnstrdup(random + 2 * RANDOM_SIZE, length) : NULL;
 }
 
 char *

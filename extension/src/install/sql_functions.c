@@ -61,6 +61,7 @@ check_caller(const char *function, bool write)
 						errmsg("%s() cannot run inside a transaction block", function)));
 	if (write)
 		pgr_call_log(function, "");
+	pgr_call_show_notices();
 }
 
 /* ---- answers ------------------------------------------------------------ */
@@ -170,7 +171,7 @@ pgr_sql_found(PG_FUNCTION_ARGS)
 	pgr_install_places(it, text_argument(fcinfo, 2), text_argument(fcinfo, 3));
 	it->secret = pgr_install_text_of(it->secret_file);
 	if (it->secret == NULL)
-		it->secret = write ? pgr_secret_new(pgr_trust_checksum()) : pgr_secret_proposed(pgr_trust_checksum());
+		it->secret = write ? pgr_secret_new(pgr_trust_checksums()) : pgr_secret_proposed(pgr_trust_checksums());
 	else if (pgr_worker == NULL)
 		it->secret = pgr_secret_given(it->secret); /* as join() does */
 	pgr_secret_password(it->secret, it->password);

@@ -16,6 +16,13 @@
 #define TRUST_RULES \
 	" FROM pg_hba_file_rules r, " FILE_OF_RULE " file, " WORDS_OF_RULE " words WHERE auth_method = 'trust'"
 
+/* The rules in a fixed order, with $1 between them. */
+#define ALL_RULES \
+	"SELECT coalesce(string_agg(DISTINCT words COLLATE \"C\", $1 ORDER BY words COLLATE \"C\"), '')" TRUST_RULES
+
+#define CHECKSUM_DIGITS 8
+#define MOST_CHECKSUMS 100 /* what a secret has room for */
+
 static void
 refuse_rule(const char *condition, const char *argument, const char *harm, const char *other_way)
 {
@@ -47,14 +54,37 @@ pgr_trust_refuse_dormant(const PgrInstallation *it)
 					"come into force, because a node has ssl = on", "To keep it, set ssl = on yourself. ");
 }
 
-uint32
-pgr_trust_checksum(void)
+static char *
+checksum_of(const char *rules)
 {
-	char *rules = pgr_session_value(
-		"SELECT coalesce(string_agg(DISTINCT words COLLATE \"C\", ',' ORDER BY words COLLATE \"C\"), '')" TRUST_RULES,
-		NULL);
+	return psprintf("%08x", pgr_text_checksum(rules, strlen(rules)));
+}
 
-	return pgr_text_checksum(rules, strlen(rules));
+bool
+pgr_trust_has_rules(void)
+{
+	return pgr_session_value(ALL_RULES, ",")[0] != '\0';
+}
+
+char *
+pgr_trust_checksums(void)
+{
+	char *rules = pgr_session_value(ALL_RULES, "\n");
+	char *checksums = "";
+
+	for (char *rule; (rule = strsep(&rules, "\n")) != NULL;)
+		checksums = psprintf("%s%s", checksums, checksum_of(rule));
+	return strlen(checksums) <= MOST_CHECKSUMS * CHECKSUM_DIGITS ? checksums
+																 : checksum_of(pgr_session_value(ALL_RULES, ","));
+}
+
+static bool
+is_among(const char *rules, const char *checksums)
+{
+	for (; *checksums != '\0'; checksums += CHECKSUM_DIGITS)
+		if (strncmp(checksums, checksum_of(rules), CHECKSUM_DIGITS) == 0)
+			return true;
+	return false;
 }
 
 /* A founder that waits for its restart may not listen for SQL yet, so its secret tells of its rules. */
@@ -63,11 +93,15 @@ pgr_trust_refuse_beyond_cluster(const PgrInstallation *it)
 {
 	const char *harm = "open the cluster's data to clients that the cluster does not trust";
 	const char *rules = it->files != NULL ? strstr(it->files, "\n\n") : NULL;
-	uint32 checksum;
+	const char *checksums = it->founder_has_no_trust ? "" : pgr_secret_trust(it->secret);
+	char *own = pgr_session_value(ALL_RULES, "\n");
 
 	if (rules != NULL)
 		refuse_rule("words NOT IN (SELECT " WORDS_OF("line") " FROM string_to_table($1, E'\\n') line)", rules, harm,
 					"To keep it, add it on the other nodes. ");
-	else if (it->founder_has_no_trust || (pgr_secret_trust(it->secret, &checksum) && checksum != pgr_trust_checksum()))
-		refuse_rule("true", NULL, harm, "Only the very \"trust\" rules that the founder had at found() may stay. ");
+	else if (checksums != NULL && !is_among(pgr_session_value(ALL_RULES, ","), checksums))
+		for (char *rule; (rule = strsep(&own, "\n")) != NULL;)
+			if (!is_among(rule, checksums))
+				refuse_rule("words = $1", rule, harm,
+							"Only \"trust\" rules that the founder had at found() may stay. ");
 }

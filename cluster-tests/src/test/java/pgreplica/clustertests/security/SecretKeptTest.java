@@ -147,6 +147,27 @@ class SecretKeptTest {
         }
     }
 
+    @Test
+    @Guards(P12)
+    @Tag("turn")
+    void aFounderMayTrustMoreClientsThanThoseWhoJoin() throws IOException {
+        try (var cluster = JoinTest.ordinaryServers(3)) {
+            var founder = cluster.node("n1");
+            var joiner = cluster.node("n2");
+            for (var node : List.of(founder, joiner)) {
+                node.start().awaitAccepting(LIMIT);
+                addRule(node, LOOPBACK);
+            }
+            addRule(founder, "host app,shop app 127.0.0.50/32 trust");
+            var join = JoinTest.joinIn(install(founder, "found('" + listOf(cluster.nodes()) + "')")) + ")";
+            var rules = Files.readString(joiner.files().hba());
+            addRule(joiner, "host app,shop app 127.0.0.51/32 trust");
+            assertThatThrownBy(() -> install(joiner, join)).hasMessageContaining("that the cluster does not trust");
+            Files.writeString(joiner.files().hba(), rules);
+            assertThat(install(joiner, join)).contains("takes a copy");
+        }
+    }
+
     /** The secret is the operator's, or that of a first site, so it does not tell of this founder's rules. */
     @Test
     @Guards(P12)
