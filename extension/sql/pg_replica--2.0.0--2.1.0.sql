@@ -3,3 +3,6 @@
 
 -- The owner of the database can put operators and functions into the extension's schema, and a superuser runs this.
 SET LOCAL search_path = pg_catalog, pg_temp;
+
+-- Its notices and warnings are a part of its answer.
+ALTER FUNCTION pg_replica.connection_string(text) SET client_min_messages = notice;

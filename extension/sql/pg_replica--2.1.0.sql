@@ -548,6 +548,7 @@ CREATE FUNCTION pg_replica.connection_string(driver text DEFAULT 'libpq')
 RETURNS text
 LANGUAGE plpgsql VOLATILE PARALLEL RESTRICTED
 SET search_path = pg_catalog, pg_temp
+SET client_min_messages = notice
 AS $$
 DECLARE
     url text := pg_replica.url();

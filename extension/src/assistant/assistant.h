@@ -318,6 +318,9 @@ extern bool pgr_role_password_is_well(char *value, size_t value_size, char *why,
 /* In a transaction.  Whether the role's present password will give way to one that is made from the secret. */
 extern bool pgr_role_password_will_be_reset(void);
 
+/* In a transaction.  Gives the role that password now.  False: the secret cannot be read. */
+extern bool pgr_role_password_restore(void);
+
 /* False when the last run of pg_replica.role_change_command failed. */
 extern bool pgr_role_command_is_well(char *value, size_t value_size, char *why, size_t why_size);
 

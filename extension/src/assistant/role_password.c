@@ -56,6 +56,14 @@ is_in_force(const char *password)
 	return stored != NULL && plain_crypt_verify(pgr_replication_user, stored, password, &detail) == STATUS_OK;
 }
 
+static void
+give_password(const char *password)
+{
+	(void) SPI_execute(psprintf("ALTER ROLE %s PASSWORD %s", quote_identifier(pgr_replication_user),
+								quote_literal_cstr(pg_be_scram_build_secret(password))),
+					   false, 0);
+}
+
 /*
  * Standbys that cannot log in confirm no commit, and keep a new primary's fence closed.  So this process gets a fence
  * of its own, which is open.  No client is told of its commit, and the next primary repeats it if it is lost.
@@ -83,9 +91,7 @@ pgr_role_password_main(Datum argument)
 	pgr_session_transaction_begin();
 	if (!is_in_force(password))
 	{
-		(void) SPI_execute(psprintf("ALTER ROLE %s PASSWORD %s", quote_identifier(pgr_replication_user),
-									quote_literal_cstr(pg_be_scram_build_secret(password))),
-						   false, 0);
+		give_password(password);
 		ereport(LOG, (errmsg("pg_replica gives \"%s\" the password that follows from the cluster's secret",
 							 pgr_replication_user)));
 	}
@@ -128,12 +134,38 @@ pgr_role_password_tend(void)
 		pg_atomic_write_u32(&pgr_assistant->password_of, secret);
 }
 
+/* Loads the secret, too.  The password that the role has to have now, which is the former one during a change. */
+static bool
+is_due(char password[PGR_PASSWORD_SIZE])
+{
+	char problem[256];
+
+	return pgr_auth_load(pgr_secret_file, problem, sizeof(problem)) &&
+		   pgr_password_make(pgr_auth_has_former(), password);
+}
+
 bool
 pgr_role_password_will_be_reset(void)
 {
 	char password[PGR_PASSWORD_SIZE];
 
-	return pgr_password_is_made() && !(follows_from_secret(password) && is_in_force(password));
+	if (!pgr_password_is_made())
+		return false;
+	return !is_due(password) ||
+		   !(is_in_force(password) || (pgr_password_make(false, password) && is_in_force(password)));
+}
+
+bool
+pgr_role_password_restore(void)
+{
+	char password[PGR_PASSWORD_SIZE];
+
+	if (!is_due(password))
+		return false;
+	SPI_connect();
+	give_password(password);
+	SPI_finish();
+	return true;
 }
 
 bool

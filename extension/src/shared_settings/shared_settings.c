@@ -45,6 +45,7 @@
 #include "settings/hba_history.h"
 #include "shared_settings/effect.h"
 #include "shared_settings/mapping_access.h"
+#include "shared_settings/replaced.h"
 #include "shared_settings/shared_settings.h"
 #include "shared_settings/shared_values.h"
 #include "state/facts.h"
@@ -372,10 +373,15 @@ static void
 apply_here(const char *name, const char **answer)
 {
 	/* Only set() has changed the rows in this transaction, and an error takes that back. */
-	if (TransactionIdIsValid(GetTopTransactionIdIfAny()))
+	bool has_changed = TransactionIdIsValid(GetTopTransactionIdIfAny());
+	char *value_here = has_changed ? pgr_replaced_value_here(name) : NULL;
+
+	if (has_changed)
 		pgr_shared_values_check_promotion(name);
 	pgr_shared_settings_apply(name);
 	pgr_effect_answer(name, answer);
+	if (has_changed)
+		pgr_replaced_tell(name, value_here, strcmp(answer[0], "refused") == 0);
 }
 
 /* apply_setting(name, node): runs with its owner's rights, and every role has EXECUTE. */
@@ -449,4 +455,10 @@ pgr_settings_may_alter_system(void)
 	const char *allowed = GetConfigOption("allow_alter_system", true, false);
 
 	return allowed == NULL || strcmp(allowed, "on") == 0;
+}
+
+bool
+pgr_setting_can_be_shared(const char *name)
+{
+	return shares_settings && !pgr_witness && pgr_shared_name_is_allowed(name);
 }

@@ -20,6 +20,9 @@ extern void pgr_shared_settings_init(void);
  */
 extern void pgr_shared_settings_apply(const char *asked_for);
 
+/* In a transaction.  Whether set() could change this setting on this node. */
+extern bool pgr_setting_can_be_shared(const char *name);
+
 /* False where allow_alter_system says that another program writes the configuration. */
 extern bool pgr_settings_may_alter_system(void);
 

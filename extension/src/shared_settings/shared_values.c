@@ -19,7 +19,7 @@
 
 /* They identify one server, or cannot be tested before a start. */
 #define NEVER_SHARED                                                                                       \
-	"SELECT 'yes' WHERE $1 ~ '^(port|data_directory|(config|hba|ident|external_pid)_file|unix_socket_.*"   \
+	"SELECT 'yes' WHERE $1 ~* '^(port|data_directory|(config|hba|ident|external_pid)_file|unix_socket_.*"  \
 	"|(dynamic_)?shared_memory_type|io_method|allow_alter_system|synchronous_standby_names|pg_replica_.*"  \
 	"|pg_replica[.](node_name|nodes|port|listen_addresses|state_dir|secret_file|passfile|replication_user" \
 	"|conninfo_options|witness|other_cluster|sync_generation|share_settings))$'"
@@ -86,12 +86,19 @@ check_value(const char *name, const char *value)
 		ereport(ERROR, (errmsg("nothing is archived while %s is set too; set that to '' first", rival)));
 }
 
+bool
+pgr_shared_name_is_allowed(const char *name)
+{
+	return pgr_session_value(NEVER_SHARED, name) == NULL &&
+		   (GetConfigOptionFlags(name, true) & GUC_DISALLOW_IN_FILE) == 0;
+}
+
 void
 pgr_shared_value_check(const char *name, const char *value)
 {
 	char *slot;
 
-	if (pgr_session_value(NEVER_SHARED, name) != NULL || (GetConfigOptionFlags(name, true) & GUC_DISALLOW_IN_FILE) != 0)
+	if (!pgr_shared_name_is_allowed(name))
 		ereport(ERROR, (errmsg("this setting cannot be shared; set it on each node")));
 	if (value != NULL)
 		check_value(name, value);

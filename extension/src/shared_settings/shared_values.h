@@ -1,9 +1,12 @@
 /*
  * shared_settings/shared_values.h
- *		Values that set() refuses although a server would start with them.  Both functions raise errors.
+ *		Values that set() refuses although a server would start with them.  The two checks raise errors.
  */
 #ifndef PGR_SHARED_VALUES_H
 #define PGR_SHARED_VALUES_H
+
+/* False for the settings that are never shared. */
+extern bool pgr_shared_name_is_allowed(const char *name);
 
 /* Whether this node can work with the value.  NULL: the setting is not shared any more. */
 extern void pgr_shared_value_check(const char *name, const char *value);

@@ -15,7 +15,9 @@
 
 #include "assistant/assistant.h"
 #include "base/hot.h"
+#include "base/refuse.h"
 #include "settings/settings.h"
+#include "shared_settings/shared_settings.h"
 #include "sql/statement_hints.h"
 
 static ProcessUtility_hook_type previous_process_utility PGR_HOT_DATA = NULL;
@@ -42,27 +44,77 @@ refuse_set_in_transaction(ProcessUtilityContext context)
 								"statements in the same string, and not from a function.")));
 }
 
-/* Not an error, because the administrator may be about to write the new password into the password files. */
+/* pg_dumpall writes each of a role's seven attributes before its password. */
+static bool
+is_from_dump(const List *options)
+{
+	static const char *const attributes[] = {"superuser", "inherit",	   "createrole", "createdb",
+											 "canlogin",  "isreplication", "bypassrls"};
+
+	for (int i = 0; i < lengthof(attributes); i++)
+		if (i >= list_length(options) || strcmp(list_nth_node(DefElem, options, i)->defname, attributes[i]) != 0)
+			return false;
+	return true;
+}
+
+/*
+ * After CREATE ROLE or ALTER ROLE, because only the stored password can be compared.  An error in the restore of a dump
+ * would leave the role without LOGIN and REPLICATION.  The statement is not logged, since it has the password.
+ */
 static void
-warn_of_replaced_password(const AlterRoleStmt *statement)
+refuse_password_that_is_reset(const char *role, const List *options)
 {
 	ListCell *cell;
 
-	foreach (cell, statement->options)
+	foreach (cell, options)
 	{
-		if (strcmp(lfirst_node(DefElem, cell)->defname, "password") != 0 ||
-			strcmp(get_rolespec_name(statement->role), pgr_replication_user) != 0)
+		if (strcmp(lfirst_node(DefElem, cell)->defname, "password") != 0 || strcmp(role, pgr_replication_user) != 0)
 			continue;
 		CommandCounterIncrement();
-		if (pgr_role_password_will_be_reset())
-			ereport(
-				WARNING,
-				(errmsg("the former password of \"%s\" will be valid again after the next reload or failover",
-						pgr_replication_user),
-				 errdetail("The nodes log in with a password that is derived from the cluster secret."),
-				 errhint("To revoke that password, change the secret: see \"Change the secret\" in the manual. Or "
-						 "write the new password into pg_replica.passfile on all nodes, and repeat this statement.")));
+		if (!pgr_role_password_will_be_reset())
+			return;
+		if (!is_from_dump(options) || !pgr_role_password_restore())
+			REFUSE(errmsg("cannot set the password of \"%s\": the next reload or failover would replace it", role),
+				   errdetail("The nodes log in with a password that is derived from the cluster secret."),
+				   errhint("To revoke that password, change the secret: see \"Change the secret\" in operations.md. Or "
+						   "write the new password into pg_replica.passfile on all nodes, and repeat this statement."),
+				   errhidestmt(true), errhidecontext(true));
+		ereport(WARNING, (errmsg("role \"%s\" keeps the password that is derived from the cluster secret", role),
+						  errhidestmt(true), errhidecontext(true)));
 	}
+}
+
+/* RESET ALL has no name. */
+static void
+note_change_of_one_node(const char *name)
+{
+	if (name != NULL && pgr_setting_can_be_shared(name))
+		ereport(NOTICE, (errmsg("ALTER SYSTEM changes \"%s\" only on node %s", name, pgr_node_name),
+						 errdetail("After a switchover or failover, the new primary has its own value."),
+						 errhint("To change all nodes, use CALL pg_replica.set() on the primary.")));
+}
+
+/* The answer of set() is notices and warnings.  It commits several times, which no SET LOCAL would outlast. */
+static pg_noinline void
+call_set(PlannedStmt *planned, const char *query, bool read_only_tree, ProcessUtilityContext context,
+		 ParamListInfo params, QueryEnvironment *environment, DestReceiver *destination, QueryCompletion *completion)
+{
+	int level = client_min_messages;
+
+	refuse_set_in_transaction(context);
+	/* Without an ID, pg_stat_statements does not keep the text, which can have a password. */
+	planned->queryId = 0;
+	client_min_messages = Min(level, NOTICE);
+	PG_TRY();
+	{
+		previous_process_utility(planned, query, read_only_tree, context, params, environment, destination, completion);
+	}
+	PG_FINALLY();
+	{
+		if (level > NOTICE)
+			client_min_messages = level;
+	}
+	PG_END_TRY();
 }
 
 static PGR_HOT void
@@ -71,17 +123,20 @@ process_utility(PlannedStmt *planned, const char *query, bool read_only_tree, Pr
 				QueryCompletion *completion)
 {
 	/* A statement that ends a transaction may be freed when it has run. */
-	NodeTag kind = nodeTag(planned->utilityStmt);
+	Node *statement = planned->utilityStmt;
+	NodeTag kind = nodeTag(statement);
 
-	if (kind == T_CallStmt && is_set((CallStmt *) planned->utilityStmt))
-	{
-		refuse_set_in_transaction(context);
-		/* Without an ID, pg_stat_statements does not keep the text, which can have a password. */
-		planned->queryId = 0;
-	}
-	previous_process_utility(planned, query, read_only_tree, context, params, environment, destination, completion);
+	if (kind == T_CallStmt && is_set((CallStmt *) statement))
+		call_set(planned, query, read_only_tree, context, params, environment, destination, completion);
+	else
+		previous_process_utility(planned, query, read_only_tree, context, params, environment, destination, completion);
 	if (kind == T_AlterRoleStmt)
-		warn_of_replaced_password((AlterRoleStmt *) planned->utilityStmt);
+		refuse_password_that_is_reset(get_rolespec_name(((AlterRoleStmt *) statement)->role),
+									  ((AlterRoleStmt *) statement)->options);
+	else if (kind == T_CreateRoleStmt)
+		refuse_password_that_is_reset(((CreateRoleStmt *) statement)->role, ((CreateRoleStmt *) statement)->options);
+	else if (kind == T_AlterSystemStmt)
+		note_change_of_one_node(((AlterSystemStmt *) statement)->setstmt->name);
 }
 
 void

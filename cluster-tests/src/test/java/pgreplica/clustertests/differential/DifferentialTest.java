@@ -155,6 +155,7 @@ class DifferentialTest {
             side.note("ALTER SYSTEM RESET ALL", Side.outcome(session, "alter system reset all"));
             Files.writeString(autoConf, settings);
             side.note("ALTER SYSTEM of a shared setting", Side.outcome(session, "alter system reset lock_timeout"));
+            side.note("ALTER SYSTEM of another setting", Side.outcome(session, "alter system reset work_mem"));
             side.note("pg_read_all_data reads pg_user_mapping", Side.outcome(session,
                     "do $$ begin set local role pg_read_all_data; perform umoptions from pg_user_mapping; end $$"));
         }

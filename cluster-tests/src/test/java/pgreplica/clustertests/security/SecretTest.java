@@ -3,6 +3,7 @@ package pgreplica.clustertests.security;
 import static java.nio.charset.StandardCharsets.UTF_16;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P12;
 import static pgreplica.harness.Await.LIMIT;
@@ -28,6 +29,7 @@ import pgreplica.clustertests.support.SharedCluster;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
+import pgreplica.harness.run.Exec;
 import pgreplica.harness.run.ProcessTable;
 import pgreplica.harness.wire.Session;
 import pgreplica.harness.wire.SqlFailure;
@@ -35,6 +37,9 @@ import pgreplica.harness.wire.SqlFailure;
 /** The cluster's secret is replaced as docs/operations.md says it. */
 @Tag("cluster")
 class SecretTest {
+    /** ALTER ROLE refuses this for a derived password. */
+    private static final String LOSE_PASSWORD = "update pg_authid set rolpassword = null where rolname = 'replicator'";
+
     /**
      * Each node is one that has both secrets at some time, while workers of the others start anew and have to prove
      * themselves.
@@ -114,14 +119,14 @@ class SecretTest {
             var standbys = cluster.others(primary);
             primary.sql("alter role replicator password '" + passwordOf(primary) + "'");
             for (var node : cluster.nodes()) Files.writeString(node.files().passfile(), lineWith(passwordOf(node)));
-            primary.sql("alter role replicator password null");
+            primary.sql(LOSE_PASSWORD);
             standbys.forEach(Quorums::endReceiving);
             reload(primary);
             Await.condition("the role has its password", LIMIT, () -> passwordProblem(primary).isEmpty(),
                     primary::describe);
             cluster.awaitWhole();
 
-            primary.sql("alter role replicator password null");
+            primary.sql(LOSE_PASSWORD);
             cluster.killAll();
             cluster.startAll();
             cluster.awaitWhole().awaitPrimary().sql("create table written ()");
@@ -144,7 +149,7 @@ class SecretTest {
                 reload(node);
                 node.awaitLog("password authentication failed", mark, LIMIT);
             }
-            primary.sql("alter role replicator password null");
+            primary.sql(LOSE_PASSWORD);
             primary.kill();
 
             cluster.awaitPrimaryOtherThan(primary).sql("create table written ()");
@@ -154,7 +159,7 @@ class SecretTest {
     @Test
     @Guards(P12)
     @Tag("turn")
-    void alterRoleWarnsIfTheFormerPasswordWillComeBack() throws IOException, SqlFailure {
+    void aPasswordThatAReloadWouldUndoCannotBeSet() throws IOException, SqlFailure {
         try (var cluster = Cluster.of(1).start();
                 var session = Session.open(cluster.awaitPrimary().superuser("postgres"), LIMIT)) {
             var node = cluster.awaitPrimary();
@@ -163,8 +168,26 @@ class SecretTest {
             session.query("alter role replicator login; alter role app password 'other';"
                     + " alter role replicator password '" + passwordOf(node) + "'", LIMIT);
             assertThat(session.notices()).isEmpty();
-            session.query("alter role replicator password null; alter user replicator password 'new'", LIMIT);
-            assertThat(session.notices()).hasSize(2).allMatch(it -> it.contains("will be valid again"));
+            long mark = node.logMark();
+            var stored = "select rolpassword from pg_authid where rolname = 'replicator'";
+            var before = node.sql(stored).single();
+            for (var change : List.of("alter role replicator password null", "alter user replicator login password 'Sesame'",
+                    "alter role replicator rename to former; create role replicator password 'Sesame'")) {
+                assertThatThrownBy(() -> session.query(change, LIMIT)).hasMessageContaining("cannot set the password");
+            }
+            assertThat(node.sql(stored).single()).isEqualTo(before);
+            assertThat(node.logSince(mark)).doesNotContain("Sesame");
+
+            // The dump of another cluster, after its --clean has made the role anew.
+            var dump = Exec.attempt(node.command("pg_dumpall", "--roles-only", "-h", node.files().socket().toString(), "-p",
+                    String.valueOf(node.spec().port())), Map.of(), "").output();
+            var statement = dump.lines().filter(line -> line.startsWith("ALTER ROLE replicator WITH")).findAny().orElseThrow();
+            node.sql("alter role replicator nologin noreplication; " + LOSE_PASSWORD);
+            session.query(statement.replaceAll("PASSWORD '.*'", "PASSWORD 'of another cluster'"), LIMIT);
+            assertThat(session.notices()).singleElement().asString().contains("keeps the password");
+            assertThat(node.sql("select rolcanlogin and rolreplication from pg_roles where rolname = 'replicator'")
+                    .single()).isEqualTo("t");
+            assertThat(passwordProblem(node)).isEmpty();
         }
     }
 

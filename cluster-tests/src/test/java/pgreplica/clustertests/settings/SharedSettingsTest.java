@@ -262,8 +262,13 @@ public class SharedSettingsTest {
         return ask(node, "call pg_replica.set('" + name + "', '" + value + "')");
     }
 
-    /** Returns the notices and warnings. */
+    /** Returns the notices and warnings, but for those about what was replaced, which ReplacedTest looks at. */
     public static List<String> ask(Node node, String sql) throws IOException, SqlFailure {
+        return allNotices(node, sql).stream()
+                .filter(it -> !it.contains(" the former value of ") && !it.contains(" set() has taken away ")).toList();
+    }
+
+    static List<String> allNotices(Node node, String sql) throws IOException, SqlFailure {
         try (var session = Session.open(node.superuser("postgres"), LIMIT)) {
             session.query(sql, LIMIT);
             return session.notices();
