@@ -27,8 +27,6 @@
 
 #define HOW_ENCRYPTED "SELECT coalesce(version, '') FROM pg_catalog.pg_stat_ssl WHERE pid = pg_catalog.pg_backend_pid()"
 
-#define FACTS "SELECT pg_catalog.current_setting('pg_replica.facts', true)"
-
 /* The server's own name, and on a primary those of the nodes that stream from it. */
 #define NODES_THERE                                                                                            \
 	"SELECT current_setting('pg_replica.node_name', true), true UNION ALL SELECT substr(slot_name, 12), false" \
@@ -116,7 +114,7 @@ report_connection(PgrReport *to, const char *name, int node)
 	if (connected)
 	{
 		encryption = pgr_query_value(&query, HOW_ENCRYPTED);
-		facts = pgr_query_value(&query, FACTS);
+		facts = pgr_query_value(&query, PGR_FACTS_QUERY);
 		pgr_report_certificates(to, name, &query);
 		pgr_query_close(&query);
 		pgr_check_try_replication(&query, node);

@@ -23,6 +23,7 @@
 #include "node/worker.h"
 #include "settings/settings.h"
 #include "sql/archived_timelines.h"
+#include "sql/long_writers.h"
 #include "sql/lowering.h"
 #include "sql/user_tables.h"
 #include "state/mailbox.h"
@@ -80,18 +81,21 @@ request_within(FunctionCallInfo fcinfo, int timeout_ms, const char *verb, int n_
 {
 	char reply[PGR_REPLY_SIZE];
 	char *missing = pgr_worker_is_missing();
+	const char *called = strcmp(verb, "can_take_over") == 0 ? "switchover (dry run)" : verb;
 	QueryDesc *query;
 
 	if (missing != NULL)
 		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-						errmsg("cannot ask this node for a %s: %s", verb, missing),
+						errmsg("cannot ask this node for a %s: %s", called, missing),
 						errhint("Ask another node of the cluster, or see pg_replica.check().")));
 	/* In "SELECT pg_switch_wal(), failover()" the write comes before the handover, and is no reason for an error. */
 	if (pgr_fence_is_open())
 		pgr_fence_function_has_written = false;
+	pgr_call_show_notices();
 	query = give_up_snapshot(fcinfo);
 	if (!pgr_mailbox_ask(verb, n_arguments, arguments, timeout_ms, reply, sizeof(reply)))
-		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("%s was refused: %s", verb, reply)));
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("%s was refused: %s", called, reply)));
 	if (query != NULL)
 		take_new_snapshot(query);
 	return PointerGetDatum(cstring_to_text(reply));
@@ -225,6 +229,17 @@ pgr_sql_promote_cluster(PG_FUNCTION_ARGS)
 	return request_within(fcinfo, 2 * PGR_REQUEST_WITHIN_MS, "promote_cluster", n, options);
 }
 
+/* The answer of a dry run.  If it has these words, the primary would switch over. */
+static Datum
+with_long_writers(Datum answer, const char *words)
+{
+	char *said = TextDatumGetCString(answer);
+	char *writers = strstr(said, words) != NULL ? pgr_long_writers_of_primary() : "";
+
+	return writers[0] == '\0' ? answer
+							  : CStringGetTextDatum(psprintf("%s; the switchover would end %s", said, writers));
+}
+
 Datum
 pgr_sql_switchover(PG_FUNCTION_ARGS)
 {
@@ -232,7 +247,7 @@ pgr_sql_switchover(PG_FUNCTION_ARGS)
 	bool dry_run = PG_NARGS() > 2 && is_true(fcinfo, 2); /* 1.0.0 has two arguments */
 
 	if (dry_run)
-		return request_unlogged(fcinfo, "can_take_over", 1, arguments);
+		return with_long_writers(request_unlogged(fcinfo, "can_take_over", 1, arguments), " can take over");
 	return request(fcinfo, "switchover", is_true(fcinfo, 1) ? 2 : 1, arguments);
 }
 
@@ -242,22 +257,26 @@ pgr_sql_restart(PG_FUNCTION_ARGS)
 {
 	const char *options[2];
 	int n = 0;
+	Datum answer;
 	PgrLowering lowering;
 	bool lowers = pgr_lowering_is_wanted(&lowering);
 
 	if (!is_true(fcinfo, 0))
 		pgr_call_log("restart", is_true(fcinfo, 1) ? "all" : "");
 	if (lowers && is_true(fcinfo, 0))
-		return CStringGetTextDatum(
-			psprintf("all nodes restart, the primary last, to lower %s; whether they would start is tested then",
-					 lowering.words));
+		return with_long_writers(
+			CStringGetTextDatum(
+				psprintf("all nodes restart, the primary last, to lower %s; whether they would start is tested then",
+						 lowering.words)),
+			"the primary last");
 	if (lowers)
 		pgr_lowering_prepare(&lowering);
 	if (is_true(fcinfo, 0))
 		options[n++] = "dry_run";
 	if (is_true(fcinfo, 1) || lowers)
 		options[n++] = "all";
-	return request_within(fcinfo, RESTARTS_WITHIN_MS, "restart", n, options);
+	answer = request_within(fcinfo, RESTARTS_WITHIN_MS, "restart", n, options);
+	return is_true(fcinfo, 0) ? with_long_writers(answer, " switches over") : answer;
 }
 
 /* An operator who pauses is often about to restart the primary. */

@@ -14,6 +14,7 @@
 #include "utils/guc.h"
 
 #include "settings/settings.h"
+#include "sql/long_writers.h"
 #include "state/extension_files.h"
 #include "state/facts.h"
 #include "state/node_table.h"
@@ -105,6 +106,7 @@ static const char *
 show_facts(void)
 {
 	PgrTable removed;
+	StringInfoData writers;
 	char *facts;
 
 	if (!pgr_facts_may_be_shown())
@@ -117,7 +119,9 @@ show_facts(void)
 	for (int i = 0; i < pgr_config.n_nodes; i++)
 		if (pgr_config.nodes[i].name[0] != '\0')
 			facts = psprintf("%s" PGR_FACT_NODE "%s\t\n", facts, pgr_config.nodes[i].name);
-	return facts;
+	initStringInfo(&writers);
+	pgr_fact_add(&writers, PGR_FACT_LONG_WRITERS, pgr_long_writers_here());
+	return psprintf("%s%s", facts, writers.data);
 }
 
 /* By this number, a client library tells a node that is down from one that only the client cannot reach. */

@@ -10,6 +10,9 @@
 
 #include "lib/stringinfo.h"
 
+/* How a node asks another one for its facts. */
+#define PGR_FACTS_QUERY "SELECT pg_catalog.current_setting('pg_replica.facts', true)"
+
 /*
  * Begins the name of a fact about an extension.  The published fact lists its libraries; the fact for
  * other nodes gives the version of its files.
