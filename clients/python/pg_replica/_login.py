@@ -42,20 +42,41 @@ _clusters: dict[tuple[Node, ...], Cluster] = {}
 _checked: set[tuple[str, ...]] = set()
 
 
-def take(name: str, url: str, options: dict[str, Any]) -> tuple[str, str]:
-    """Removes a parameter from a URL and from keyword arguments. Returns the rest of the URL, and the value."""
-    value = ""
+def take_all(name: str, url: str) -> tuple[str, list[str]]:
+    """Removes a parameter from a URL. Returns the rest of the URL, and each value that the parameter had."""
+    values = []
     # As in libpq, a password may hold a question mark.
     if parts := re.fullmatch(r"(postgres(?:ql)?://(?:[^@/]*@|(?![^@/]*@))[^?]*)\?(.*)", url, re.DOTALL):
         kept = []
         for pair in parts[2].split("&"):
             if pair.startswith(name + "="):
-                value = unquote(pair.partition("=")[2])
+                values.append(unquote(pair.partition("=")[2]))
             else:
                 kept.append(pair)
         url = parts[1] + "?" * bool(kept) + "&".join(kept)
+    return url, values
+
+
+def take(name: str, url: str, options: dict[str, Any]) -> tuple[str, str]:
+    """Removes a parameter from a URL and from keyword arguments. Returns the rest of the URL, and the value."""
+    url, values = take_all(name, url)
     given = options.pop(name, None)
-    return url, value if given is None else str(given.value if isinstance(given, enum.Enum) else given)
+    if given is None:
+        return url, values[-1] if values else ""
+    return url, str(given.value if isinstance(given, enum.Enum) else given)
+
+
+def refuse_repeated_hosts(url: str) -> None:
+    for name in ("host", "hostaddr"):
+        if len(set(take_all(name, url)[1])) > 1:
+            raise ValueError(f"the URL repeats {name}=, and the driver would use only the last: write {name}=a,b,c")
+
+
+def split_ports(servers: Sequence[str]) -> tuple[str, list[str]]:
+    """Takes entries such as a:5433 or [::1]:5433 apart. Returns the hosts with commas, and a port or "" for each."""
+    found = [re.fullmatch(r"(\[.*\]|[^:/]*):([0-9]+)", each) for each in servers]
+    hosts = [(match[1] if match else each).strip("[]") for match, each in zip(found, servers, strict=True)]
+    return ",".join(hosts), [match[2] if match else "" for match in found]
 
 
 class Settings(NamedTuple):
@@ -67,6 +88,7 @@ class Settings(NamedTuple):
 
     @classmethod
     def take(cls, url: str, options: dict[str, Any]) -> tuple[str, Settings]:
+        refuse_repeated_hosts(url)
         url, ports = take("http_port", url, options)
         url, seconds = take("resolve_timeout", url, options)
         listed = ports.split(",") if ports else []

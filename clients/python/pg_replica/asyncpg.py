@@ -15,7 +15,7 @@ from urllib.parse import unquote, urlsplit
 import asyncpg
 
 from ._http import Node
-from ._login import WHO_IS_THERE, Login, Settings, take, value_of
+from ._login import WHO_IS_THERE, Login, Settings, split_ports, take, value_of
 from ._sockets import TCP_OPTIONS, TCP_TIMEOUTS, Socket
 
 __all__ = ["connect"]
@@ -73,6 +73,11 @@ def _parameters(dsn: str, kwargs: dict[str, Any]) -> dict[str, Any]:
         ]
         found["host"] = ",".join(unquote(host.strip("()")) for host, _ in pairs)
         found["port"] = ",".join(port or "5432" for _, port in pairs) if any(port for _, port in pairs) else None
+    elif not kwargs.get("host"):  # Unlike libpq, asyncpg takes ports in the parameter host and in PGHOST.
+        hosts, ports = split_ports(value_of(found, "host").split(","))
+        if any(ports):
+            usual = value_of(found, "port") or "5432"
+            found["host"], found["port"] = hosts, ",".join(port or usual for port in ports)
     for name in ("host", "port"):
         if given := kwargs.get(name):
             found[name] = ",".join(map(str, given)) if isinstance(given, (list, tuple)) else given

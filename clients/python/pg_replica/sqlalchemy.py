@@ -8,11 +8,14 @@ from __future__ import annotations
 import functools
 import importlib
 import importlib.util
+import re
 from typing import TYPE_CHECKING, Any, TypeVar
 from urllib.parse import quote, urlencode
 
 from sqlalchemy import event
 from sqlalchemy.dialects import registry
+
+from ._login import split_ports, take_all
 
 if TYPE_CHECKING:
     from sqlalchemy.engine import URL, Engine
@@ -29,6 +32,11 @@ def follow(engine: _E, url: str) -> _E:
     if driver not in ("psycopg", "psycopg2", "asyncpg"):
         raise ValueError(f"pg_replica needs psycopg, psycopg2 or asyncpg as the engine's driver, not {driver}")
     ours = importlib.import_module("pg_replica." + driver)
+    url = _with_one_list(url)
+    own = engine.url.query.get("host") or engine.url.host
+    hosts = take_all("host", url)[1] or re.findall(r"^\w+://(?:[^/]*@)?([^/?]*)", url) or re.findall(r"host=(\S*)", url)
+    if isinstance(own, str) and "," not in own and "," in "".join(hosts):
+        raise ValueError(f'the host "{own}" of the engine would replace the hosts of the URL, so leave it out')
 
     def connect(dialect: Any, record: Any, args: Any, parameters: dict[str, Any]) -> Any:
         if not dialect.is_async:
@@ -38,6 +46,19 @@ def follow(engine: _E, url: str) -> _E:
 
     event.listen(getattr(engine, "sync_engine", engine), "do_connect", connect)
     return engine
+
+
+def _with_one_list(url: str) -> str:
+    """SQLAlchemy lists hosts as host=a&host=b:5433. The drivers want host=a,b&port=5432,5433."""
+    rest, servers = take_all("host", url)
+    hosts, ports = split_ports([each for entry in servers for each in entry.split(",")])
+    if len(servers) < 2 and not any(ports):
+        return url
+    rest, named = take_all("port", rest)
+    usual = ",".join(named)
+    listed = ",".join(port or usual or "5432" for port in ports) if any(ports) else usual
+    query = urlencode({"host": hosts, "port": listed} if listed else {"host": hosts}, quote_via=quote)
+    return rest + ("&" if "?" in rest.rpartition("@")[2] else "?") + query
 
 
 class _Dialect:

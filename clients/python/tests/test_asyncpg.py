@@ -157,3 +157,16 @@ def test_asyncpgs_enum_may_ask_for_a_writable_node(cluster, driver):
     connection = driver.connect(cluster.url(""), target_session_attrs=wanted)
     cluster.freeze_and_promote()
     pytest.raises(asyncpg.ConnectionDoesNotExistError, driver.port, connection)
+
+
+@pytest.mark.parametrize("driver", ["asyncpg"], indirect=True)
+@pytest.mark.parametrize("in_environment", [False, True])
+def test_hosts_may_have_their_ports_as_in_asyncpg(cluster, driver, monkeypatch, in_environment):
+    hosts = ",".join(f"{node.address}:{node.port}" for node in cluster.nodes)
+    url = f"postgresql://app@/app?http_port={cluster.http_ports()}&target_session_attrs=read-write&sslmode=disable"
+    monkeypatch.setenv("PGHOST", hosts if in_environment else "")
+    url += "" if in_environment else "&host=" + hosts
+    connection = driver.connect(url)
+    cluster.freeze_and_promote()
+    pytest.raises(driver.lost, driver.port, connection)
+    assert driver.port(driver.connect(url)) == cluster.nodes[1].port

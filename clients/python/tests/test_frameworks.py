@@ -18,6 +18,7 @@ from fakes import Cluster, wait_until
 from manual import printed
 from psycopg.rows import DictRow
 
+import pg_replica.django
 import pg_replica.psycopg
 import pg_replica.psycopg2
 import pg_replica.psycopg_pool
@@ -140,6 +141,30 @@ def test_sqlalchemy(cluster, driver, when, refusal, error, with_creator):
     pay()
     engine.dispose()
     assert len(cluster.committed) == 1 + (when == "after")
+
+
+@pytest.mark.parametrize("driver", ["psycopg", "psycopg2"] if sqlalchemy.__version__ >= "2" else ["psycopg2"])
+@pytest.mark.parametrize("entry", ["host={0}:{1}", "host={0}&port={1}"])
+def test_follow_takes_each_host_of_sqlalchemys_own_list(cluster, driver, entry):
+    hosts = "&".join(entry.format(node.address, node.port) for node in reversed(cluster.nodes))
+    ports = ",".join(reversed(cluster.http_ports().split(",")))
+    url = f"postgresql://app@/app?{hosts}&http_port={ports}&target_session_attrs=read-write&sslmode=disable"
+    engine = pg_replica.sqlalchemy.follow(sqlalchemy.create_engine(f"postgresql+{driver}://"), url)
+    with pytest.raises(sqlalchemy.exc.OperationalError), engine.connect() as connection:
+        cluster.freeze_and_promote(2)
+        connection.execute(sqlalchemy.text("WAIT"))
+    with engine.connect() as connection:
+        assert connection.execute(sqlalchemy.text("SELECT port")).scalar() == cluster.nodes[2].port
+    engine.dispose()
+
+
+def test_a_list_that_would_shrink_to_one_host_is_refused(cluster, driver):
+    repeated = "postgresql:///app?host=db1&host=db2"
+    pytest.raises(ValueError, driver.connect, repeated).match("only the last")
+    pytest.raises(ValueError, pg_replica.django.database, repeated).match("only the last")
+    for url in (cluster.url(), cluster.portable_url(), repeated):
+        engine = sqlalchemy.create_engine("postgresql+psycopg2://db1/app")
+        pytest.raises(ValueError, pg_replica.sqlalchemy.follow, engine, url).match("would replace the hosts")
 
 
 def load_json(connection):

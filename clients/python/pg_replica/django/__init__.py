@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from .._login import take
+from .._login import refuse_repeated_hosts, take
 
 __all__ = ["database"]
 
@@ -24,6 +24,7 @@ def spread(settings: dict[str, Any]) -> dict[str, Any]:
     settings = dict(settings)
     options, own = dict(settings["OPTIONS"]), dict(settings.get(OWN, {}))
     url = options.pop("conninfo", "")
+    refuse_repeated_hosts(url)
     for name in ("http_port", "resolve_timeout"):
         url, value = take(name, url, options)
         if value:
