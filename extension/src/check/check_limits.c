@@ -163,7 +163,7 @@ report_shared_settings(PgrReport *to)
 
 		if (*refusal != '\0' && strchr(name, ' ') == NULL)
 			pgr_check_report(to, "shared settings", name, false,
-							 psprintf("this node has refused the shared value: %s",
+							 psprintf("this node has refused the shared value of %s: %s", name,
 									  to->table == NULL && superuser() ? refusal : "a superuser's check() says why"),
 							 "Remove the cause, or give this node another value with pg_replica.set().");
 	}

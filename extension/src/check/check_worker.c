@@ -59,23 +59,42 @@ has_failed_connection(const PgrTable *before)
 	return false;
 }
 
-/* For the status pages of the other nodes.  The verdict on the cluster has two of the rows already. */
+/* Without bars, which separate the fields, and in one line. */
+static char *
+field_of(const PgrTable *findings, int row, const char *column)
+{
+	char *text = pstrdup(pgr_table_value(findings, row, column));
+
+	for (char *at = text; (at = strpbrk(at, "|\n\t")) != NULL;)
+		*at = ' ';
+	return text;
+}
+
+/*
+ * For the status pages of the other nodes: "name | problem | fix || name | problem | fix".  When half of the room is
+ * used, only the names follow.  The verdict on the cluster has two of the rows already.
+ */
 static void
-name_problems(void)
+tell_problems(void)
 {
 	PgrTable findings;
-	char *names = "";
+	StringInfoData told;
 
+	initStringInfo(&told);
 	(void) pgr_table_find("findings", &findings);
 	for (int row = 0; row < findings.n_rows; row++)
 	{
-		char *name = pgr_table_value(&findings, row, "setting");
+		char *name = field_of(&findings, row, "setting");
 
-		if (strcmp(pgr_table_value(&findings, row, "ok"), "false") == 0 && strcmp(name, "primary") != 0 &&
-			strcmp(name, "redundancy") != 0)
-			names = names[0] == '\0' ? name : psprintf("%s, %s", names, name);
+		if (strcmp(pgr_table_value(&findings, row, "ok"), "false") != 0 || strcmp(name, "primary") == 0 ||
+			strcmp(name, "redundancy") == 0)
+			continue;
+		appendStringInfo(&told, "%s%s", told.len == 0 ? "" : " || ", name);
+		if (told.len < PGR_PROBLEMS_SIZE / 2)
+			appendStringInfo(&told, " | %.800s | %.600s", field_of(&findings, row, "problem"),
+							 field_of(&findings, row, "fix"));
 	}
-	pgr_finding_set(PGR_FINDING_PROBLEMS, names);
+	pgr_finding_set(PGR_FINDING_PROBLEMS, told.data);
 }
 
 /* The assistant starts it, and says whether to ask the other nodes and look into all databases (check_turns.c). */
@@ -96,7 +115,7 @@ pgr_check_main(Datum argument)
 		repeat_others(&table, &before);
 	pgr_check_report_all(&to);
 	pgr_table_publish(&table, &pgr_published[PGR_PUBLISHED_FINDINGS]);
-	name_problems();
+	tell_problems();
 	pgr_session_transaction_end();
 
 	pgr_session_transaction_begin();

@@ -94,8 +94,8 @@ pgr_loop_tell_stream_failure(PgrLoop *loop)
 void
 pgr_loop_tell_problems(PgrLoop *loop)
 {
-	static char told[PGR_FINDING_SIZE];
-	char rows[PGR_FINDING_SIZE];
+	static char told[PGR_PROBLEMS_SIZE];
+	char rows[PGR_PROBLEMS_SIZE];
 
 	if (loop->child || loop->broken)
 		return;

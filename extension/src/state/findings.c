@@ -12,7 +12,7 @@
 typedef struct Findings
 {
 	slock_t lock;
-	char text[PGR_FINDING_COUNT][PGR_FINDING_SIZE];
+	char text[PGR_FINDING_PROBLEMS * PGR_FINDING_SIZE + PGR_PROBLEMS_SIZE];
 } Findings;
 
 static Findings *findings = NULL;
@@ -28,7 +28,8 @@ void
 pgr_finding_set(PgrFinding which, const char *text)
 {
 	SpinLockAcquire(&findings->lock);
-	strlcpy(findings->text[which], text, PGR_FINDING_SIZE);
+	strlcpy(findings->text + which * PGR_FINDING_SIZE, text,
+			which == PGR_FINDING_PROBLEMS ? PGR_PROBLEMS_SIZE : PGR_FINDING_SIZE);
 	SpinLockRelease(&findings->lock);
 }
 
@@ -36,6 +37,6 @@ void
 pgr_finding_get(PgrFinding which, char *text, size_t size)
 {
 	SpinLockAcquire(&findings->lock);
-	strlcpy(text, findings->text[which], size);
+	strlcpy(text, findings->text + which * PGR_FINDING_SIZE, size);
 	SpinLockRelease(&findings->lock);
 }

@@ -6,6 +6,7 @@
 #define PGR_FINDINGS_H
 
 #define PGR_FINDING_SIZE 256
+#define PGR_PROBLEMS_SIZE 4096 /* of PGR_FINDING_PROBLEMS */
 
 typedef enum PgrFinding
 {
@@ -26,8 +27,7 @@ typedef enum PgrFinding
 	PGR_FINDING_EDIT,		/* an edit of the shared rules in pg_hba.conf was undone */
 	PGR_FINDING_IDLE_SLOTS, /* the names of physical slots through which this primary sends nothing */
 	PGR_FINDING_WAL_ROOM,	/* a slot or the archive keeps much of the WAL that the disk holds */
-	PGR_FINDING_PROBLEMS,	/* the rows in which check() has last found a problem */
-	PGR_FINDING_COUNT
+	PGR_FINDING_PROBLEMS	/* the rows in which check() has last found a problem; stays the last one */
 } PgrFinding;
 
 /* In _PG_init. */

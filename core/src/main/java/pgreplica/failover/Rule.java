@@ -106,7 +106,7 @@ public record Rule(int id, Predicate<View> when, Decision decision, String condi
             new Rule(REPORTS_MISSING, v -> v.reportsMissing() > 0, Decision.WAIT,
                     "too few synchronous standbys have reported their WAL position",
                     "an acknowledged commit may be only on a node that has not reported its WAL position",
-                    v -> v.reportsMissing() + " missing; start them, or accept the data loss with "
+                    v -> v.reportsMissing() + " missing; " + v.wayToReports() + ", or accept the data loss with "
                             + "failover(allow_loss => true); " + atStake(v) + v.heldBack()),
             new Rule(OLD_DATA, v -> v.oldData().isPresent() && !hasCandidate(v), Decision.WAIT,
                     "the nodes that answer have old data",

@@ -69,6 +69,9 @@ public interface View {
     /** How many more valid reports of sync set members that hold no more WAL than this node are needed. */
     int reportsMissing();
 
+    /** What an operator can do to get those reports, with the names of the nodes. */
+    String wayToReports();
+
     /** A standby that must not be promoted, from which this node can get WAL that no candidate has. */
     Optional<NodeId> walSource();
 

@@ -1,7 +1,10 @@
 package pgreplica.http;
 
+import java.util.ArrayList;
+import java.util.List;
 import java.util.SortedMap;
 import pgreplica.base.Lsn;
+import pgreplica.base.Redaction;
 
 /**
  * This server at this moment, as the host sees it in shared memory. Only the tables are older: they are what the node
@@ -37,6 +40,13 @@ public record Facts(Names names, long nowMillis, Server server, Wal wal, Worker 
 
     /** The node worker. */
     public record Worker(boolean alive, long heartbeatAgeMillis, long starts, long leaderSilenceMillis) {}
+
+    Redaction redaction() {
+        var members = table("members");
+        var nodes = new ArrayList<>(List.of(names.node()));
+        for (var row : members.rows()) nodes.add(members.value(row, "node"));
+        return new Redaction(nodes);
+    }
 
     Table table(String name) {
         return tables.getOrDefault(name, Table.NONE);

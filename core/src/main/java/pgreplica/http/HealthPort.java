@@ -1,5 +1,6 @@
 package pgreplica.http;
 
+import java.util.ArrayList;
 import java.util.List;
 
 /**
@@ -36,7 +37,7 @@ public record HealthPort(Verdict verdict, Verdict readable, Facts facts, Page pa
     }
 
     private Table redacted(String table) {
-        return Redaction.of(facts).of(facts.table(table));
+        return facts.table(table).redacted(facts.redaction());
     }
 
     private String health(Verdict shown) {
@@ -54,7 +55,7 @@ public record HealthPort(Verdict verdict, Verdict readable, Facts facts, Page pa
             json.raw(", \"cluster_id\": ").text(facts.names().clusterId());
             json.raw(", \"postmaster_start_us\": ").number(facts.names().startedMicros());
         }
-        if (shown.status() != 200) json.raw(", \"reason\": ").text(Redaction.of(facts).of(shown.reason()));
+        if (shown.status() != 200) json.raw(", \"reason\": ").text(facts.redaction().of(shown.reason()));
         return json.raw("}").toString();
     }
 
@@ -117,19 +118,31 @@ public record HealthPort(Verdict verdict, Verdict readable, Facts facts, Page pa
         return "null";
     }
 
-    /** The problems that check() has found, without their values: strangers must not see paths and options. */
-    private static String problems(List<Table> tables) {
-        var json = new Json().raw("[");
-        var separator = "";
+    /**
+     * The problems that check() has found, without their values: strangers must not see paths and options. One that
+     * several nodes find, such as a difference between them, is listed once.
+     */
+    private String problems(List<Table> tables) {
+        var problems = new ArrayList<List<String>>();
+        var nodes = new ArrayList<String>();
         for (var findings : tables) {
             for (var row : findings.rows()) {
                 if (findings.is(row, "ok")) continue;
-                json.raw(separator).raw("{\"setting\": ").text(findings.value(row, "setting"));
-                json.raw(", \"problem\": ").text(findings.value(row, "problem"));
-                json.raw(", \"fix\": ").text(findings.value(row, "fix")).raw("}");
-                separator = ",\n ";
+                var problem = List.of(findings.value(row, "setting"), findings.value(row, "problem"),
+                        findings.value(row, "fix"));
+                String node = findings.columns().contains("node") ? findings.value(row, "node") : facts.names().node();
+                int known = problems.indexOf(problem);
+                if (known < 0) {
+                    problems.add(problem);
+                    nodes.add(node);
+                } else if (!(", " + nodes.get(known)).endsWith(", " + node)) {
+                    nodes.set(known, nodes.get(known) + ", " + node);
+                }
             }
         }
-        return json.raw("]").toString();
+        var rows = new ArrayList<List<String>>();
+        for (var problem : problems)
+            rows.add(List.of(problem.get(0), problem.get(1), problem.get(2), nodes.get(rows.size())));
+        return new Json().table(new Table(List.of("setting", "problem", "fix", "nodes"), rows)).toString();
     }
 }

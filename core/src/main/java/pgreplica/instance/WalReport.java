@@ -27,4 +27,9 @@ public record WalReport(String voidReason, long incarnation, Timeline timeline, 
         int byTimeline = timeline.compareTo(other.timeline);
         return byTimeline != 0 ? byTimeline : end.compareTo(other.end);
     }
+
+    /** For advice to people: the report is void because the node's trial writes fail. */
+    public boolean blamesDisk() {
+        return voidReason.startsWith("its disk ");
+    }
 }

@@ -54,7 +54,7 @@ class RuleTest {
                             handingOverTo, needsRelief, servesHere,
                             ailment, heir, outdatedPrimaryHere,
                             promoting, promotionOverdue, awaitedReports, recoveringPrimary, paused, standsIn,
-                            returned, reportsMissing, selfObstacle, outranked,
+                            returned, reportsMissing, "", selfObstacle, outranked,
                             successor, ahead, "", 0, lossAllowed, oldData, awaitedPrimary, walSource, barredAhead,
                             missingStandbys))
                     .id();
@@ -66,7 +66,7 @@ class RuleTest {
             boolean needsRelief, boolean servesHere, Optional<String> ailment, Optional<NodeId> heir,
             boolean outdatedPrimaryHere, boolean promoting, boolean promotionOverdue,
             Optional<String> awaitedReports, Optional<NodeId> recoveringPrimary, boolean paused,
-            boolean standsIn, Optional<NodeId> returned, int reportsMissing,
+            boolean standsIn, Optional<NodeId> returned, int reportsMissing, String wayToReports,
             Optional<String> selfObstacle, boolean outranked, Optional<NodeId> successor,
             boolean ahead, String heldBack, long lossBytes, boolean lossAllowed, Optional<String> oldData,
             Optional<NodeId> awaitedPrimary, Optional<NodeId> walSource, Optional<String> barredAhead,

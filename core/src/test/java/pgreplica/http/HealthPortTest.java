@@ -8,6 +8,7 @@ import java.time.format.DateTimeFormatter;
 import java.util.List;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
+import pgreplica.base.Redaction;
 import pgreplica.base.Lsn;
 
 /** The health port's answers to good requests and to bad ones. The host's yes and no are tested in http_test.c. */
@@ -199,9 +200,9 @@ class HealthPortTest {
         tables.put("rules", table("id|current", "10|false", "30|true"));
         tables.put("findings", FINDINGS);
         assertThat(get("/overview")).contains("\"status\": {\"term\": 7}", "\"rule\": {\"id\": 30, \"current\": true}",
-                "\"problems\": [{\"setting\": \"rejoin\", \"problem\": \"no node can be rewound\", \"fix\": \"...\"},"
-                        + "\n {\"setting\": \"rejoin\", ",
-                "\"fix\": \"...\"}], \"check_age_ms\": 61500").doesNotContain("/etc/secret", "fsync");
+                "\"problems\": [{\"setting\": \"rejoin\", \"problem\": \"no node can be rewound\", \"fix\": \"...\","
+                        + " \"nodes\": \"n1\"},\n {\"setting\": \"rejoin\", ",
+                "\"fix\": \"...\", \"nodes\": \"n1\"}], \"check_age_ms\": 61500").doesNotContain("/etc/secret", "fsync");
     }
 
     @Test
@@ -212,14 +213,24 @@ class HealthPortTest {
         assertThat(get("/overview")).contains("{\"healthy\": true, \"headline\": \"n1 is the primary\", "
                 + "\"outlook\": \"n2 can take over.\", \"loss\": \"None.\", \"advice\": \"\"}");
         tables.put("findings", table("setting|ok|asked_at", "replay|true|1699999580042"));
-        tables.put("others", table("setting|problem|fix", "check() on n2|it finds a problem in disk|See there."));
+        tables.put("others", table("node|setting|problem|fix", "n2|disk|it is full|Make room."));
         assertThat(get("/overview")).contains("\"others_age_ms\": 420000",
                 "{\"healthy\": false, \"headline\": \"n1 is the primary, but check() finds a problem\"");
-        assertThat(get("/metrics")).contains("\npg_replica_problems 0\n").doesNotContain("check() on n2");
+        assertThat(get("/metrics")).contains("\npg_replica_problems 0\n").doesNotContain("check=\"disk\"");
         fenceOpen = false;
         assertThat(get("/overview")).contains("\"n1 refuses writes\", \"outlook\": \"\"");
         workerAlive = false;
         assertThat(get("/overview")).contains("\"n1 has no current view of the cluster\", \"outlook\": \"\"");
+    }
+
+    @Test
+    void aProblemNamesItsSettingAndEachNodeThatFindsIt() {
+        var mistake = "|invalid value for parameter \"%s\": \"8 gigs\"|Fix it.";
+        tables.put("findings", table("setting|problem|fix", "next start" + mistake.formatted("work_mem")));
+        tables.put("others", table("node|setting|problem|fix", "n2|next start" + mistake.formatted("shared_buffers"),
+                "n3|next start" + mistake.formatted("work_mem"), "n4|next start" + mistake.formatted("a Phrase")));
+        assertThat(get("/overview")).doesNotContain("gigs", "Phrase").containsOnlyOnce("work_mem").containsSubsequence(
+                "work_mem", "\"nodes\": \"n1, n3\"", "shared_buffers", "\"nodes\": \"n2\"");
     }
 
     @Test

@@ -9,6 +9,7 @@ import pgreplica.node.message.Action;
 import pgreplica.node.message.Event;
 import pgreplica.node.message.Request;
 import pgreplica.node.message.SyncWish;
+import pgreplica.node.report.Publisher;
 
 /** A cluster that cannot bear another failure looks so in check() and in the column attention. */
 class RedundancyTest {
@@ -126,8 +127,11 @@ class RedundancyTest {
         for (var mode : SyncWish.Mode.values()) {
             for (var node : List.of("n1", "n2")) cluster.give(node, new Event.Configured(new SyncWish(mode, 0), false));
             cluster.run(8000);
-            assertThat(attention("n3")).isEqualTo(attention("n1"))
-                    .containsExactly(mode == SyncWish.Mode.QUORUM ? "one more failure blocks commits" : "", "", "");
+            assertThat(attention("n3")).as("the operator has chosen the mode").isEqualTo(attention("n1"))
+                    .containsOnly("");
+            cluster.inside("n3", turn -> assertThat(Publisher.verdict(turn).rows().getFirst().get(1))
+                    .isEqualTo(mode == SyncWish.Mode.QUORUM ? "Writes stop, because too few standbys are left."
+                            : "n2 can take over."));
         }
     }
 

@@ -109,7 +109,9 @@ class VerdictTest {
         }
         assertThat(heir.isPresent()).as("a promotion after %s", said)
                 .isEqualTo(!said.outlook().startsWith("Writes stop"));
-        if (said.advice().isEmpty()) assertThat(said.outlook()).endsWith(" can take over.");
+        boolean waitsForItsOnlyStandby = layout == Layout.WITNESS && mode == SyncWish.Mode.QUORUM;
+        if (waitsForItsOnlyStandby && trouble == Trouble.NONE) assertThat(said.advice()).isEmpty();
+        if (said.advice().isEmpty() && !waitsForItsOnlyStandby) assertThat(said.outlook()).endsWith(" can take over.");
         if (heir.isEmpty()) return;
         assertThat(said.outlook()).contains(heir.get().id + " ");
         if (said.loss().contains("loses none")) {
@@ -164,11 +166,12 @@ class VerdictTest {
     void whatCheckFindsOnAWitnessReachesEachNodeAndLeavesIt() {
         var it = Layout.WITNESS.play(SyncWish.Mode.AUTO, -1);
         var witness = it.world.hosts.getLast();
-        witness.give(new Event.ProblemsFound("disk of state_dir"));
+        witness.give(new Event.ProblemsFound("disk | \"/cut short | Make room. || replay"));
         it.pass(LASTS_MILLIS);
         for (var host : it.world.hosts) {
             assertThat(problemsOfOthersOn(host)).as("on " + host.id).isEqualTo(host == witness ? List.of()
-                    : List.of("check() on " + witness.id + ": it finds a problem in disk of state_dir"));
+                    : List.of("[n3, disk, \"...\", Make room.]",
+                            "[n3, replay, check() finds a problem, Run SELECT * FROM pg_replica.check() on n3.]"));
         }
         witness.give(new Event.ProblemsFound(""));
         it.pass(LASTS_MILLIS);
@@ -176,18 +179,41 @@ class VerdictTest {
     }
 
     @Test
-    void whatANodeFindsItselfIsNotRepeatedForTheOthers() {
+    void aProblemInTheSameRowOfAnotherNodeIsShownToo() {
         var it = Layout.THREE.play(SyncWish.Mode.AUTO, -1);
-        it.primary.give(new Event.ProblemsFound("lock_timeout"));
-        it.standbys.getFirst().give(new Event.ProblemsFound("lock_timeout"));
+        it.primary.give(new Event.ProblemsFound("next start | one mistake | Fix it."));
+        it.standbys.getFirst().give(new Event.ProblemsFound("next start | another mistake | Fix it."));
         it.pass(LASTS_MILLIS);
-        assertThat(problemsOfOthersOn(it.primary)).isEmpty();
+        assertThat(problemsOfOthersOn(it.primary)).singleElement().asString().contains("another mistake");
         assertThat(problemsOfOthersOn(it.standbys.getLast())).hasSize(2);
+    }
+
+    @Test
+    void withoutItsOnlyStandbyThePrimaryHasTheOnlyCopy() {
+        var it = Layout.WITNESS.play(SyncWish.Mode.AUTO, -1);
+        Trouble.FIRST_IS_DOWN.begin(it);
+        it.pass(LASTS_MILLIS);
+        assertThat(saidBy(it.primary).loss()).startsWith("New commits are on " + it.primary.id + " only");
+    }
+
+    @Test
+    void aFailoverThatWaitsSaysWhatToDoOnWhichNode() {
+        var it = Layout.THREE.play(SyncWish.Mode.AUTO, -1);
+        var full = it.standbys.getLast();
+        full.postgres.failDisk(true);
+        it.pass(1000);
+        it.primary.losePower();
+        it.pass(LASTS_MILLIS);
+        for (var host : it.standbys) {
+            assertThat(saidBy(host).headline()).isEqualTo("No node accepts writes");
+            assertThat(saidBy(host).advice()).startsWith("The leader ").doesNotContain("no node accepts writes")
+                    .contains("start " + it.primary.id, "make room on the disk of " + full.id);
+        }
     }
 
     private static List<String> problemsOfOthersOn(Host host) {
         return Publisher.problemsOfOthers(new Turn(host.state().orElseThrow(), host.clock.now())).rows().stream()
-                .map(row -> row.get(0) + ": " + row.get(1)).toList();
+                .map(List::toString).toList();
     }
 
     private static Words saidBy(Host host) {

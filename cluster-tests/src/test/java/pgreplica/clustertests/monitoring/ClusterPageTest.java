@@ -51,6 +51,14 @@ class ClusterPageTest {
             });
             """;
 
+    private static final String AFTER_A_RESTART = """
+            return fetch("overview").then(answer => answer.json()).then(seen => {
+                seen.history.at(-1).reason = `replaces ${seen.history.at(-1).node}, no data loss`;
+                show(seen);
+                return document.querySelector("#history .reason").innerText;
+            });
+            """;
+
     private static final String LINES_OF_STATES = """
             return [...document.querySelectorAll("#members .state")].map(state => state.getClientRects().length);
             """;
@@ -88,6 +96,7 @@ class ClusterPageTest {
                         .isEqualTo("Its promotion lost at least 3.0 MB of WAL.");
                 assertThat(browser.run(WITH_A_LOSS.formatted("the data loss is not known: n9 may have had later ones")))
                         .isEqualTo("Its promotion may have lost commits.");
+                assertThat(browser.run(AFTER_A_RESTART)).isEqualTo("was elected again, no data loss");
                 awaitText(browser, "#headline", next + " is the primary");
 
                 former.stop();

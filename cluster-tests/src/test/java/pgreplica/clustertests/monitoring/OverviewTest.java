@@ -122,7 +122,12 @@ class OverviewTest {
             awaitRow(witness, "n3,witness,witness,\\d*,,");
             assertThat(witness.sql(outdated).values()).isEmpty();
 
-            awaitRow(witness, primary + ",primary,.*,one more failure blocks commits");
+            Await.condition("the witness goes by the primary's mode", LIMIT,
+                    () -> witness
+                            .sql("select problem from pg_replica.check() where setting = 'redundancy'")
+                            .column(0).contains("one more failure blocks commits"),
+                    witness::describe);
+            awaitRow(witness, primary + ",primary,primary,\\d+,,");
             primary.sql("call pg_replica.set('pg_replica.sync_mode', 'quorum_available')");
             awaitRow(witness, primary + ",primary,primary,\\d+,,");
 

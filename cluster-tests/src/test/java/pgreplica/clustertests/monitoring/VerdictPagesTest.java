@@ -8,7 +8,9 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.Guards;
@@ -66,6 +68,10 @@ class VerdictPagesTest {
             pages.await(LIMIT, next + " does not answer", "Old data: " + next + " last answered at");
             assertThat(browser.text("main")).doesNotContain("If the primary fails");
             pages.keepPicture("silent", true);
+            var survivor = others.stream().filter(node -> node != next).findAny().orElseThrow();
+            assertThat(browser.text("#elsewhere")).contains(survivor.name()).doesNotContain(next.name());
+            assertThat(browser.run("return [...document.querySelectorAll('#elsewhere a')].map(link => link.hostname)"))
+                    .asString().contains(survivor.spec().host());
             assertThat(browser.run(OLD_AT_THE_END)).isEqualTo(List.of(true, 0L, "grayscale(1)", "trouble", "(!)"));
         }
     }
@@ -88,14 +94,26 @@ class VerdictPagesTest {
             assertThat(primary.sql("select value from pg_replica.check() where setting = 'pg_replica.zone'").single())
                     .contains("Zürich-A: n1", "東京: n2", "1.10: n3");
 
-            append(witness, "shared_preload_libraries", "pg_replica, nowhere");
-            witness.signalPostmaster("HUP");
-            for (var node : List.of(primary, standby)) {
-                pages.open(node);
-                pages.await(TWO_MINUTES, "check() on n3 it finds a problem in next start");
+            var mistakes = Map.of(witness, "shared_buffers", standby, "work_mem");
+            var files = new HashMap<Node, String>();
+            for (var node : mistakes.keySet()) {
+                files.put(node, Files.readString(node.files().config()));
+                append(node, mistakes.get(node), "8 gigs");
+                node.signalPostmaster("HUP");
             }
-            append(witness, "shared_preload_libraries", "pg_replica");
-            witness.signalPostmaster("HUP");
+            for (var node : all) {
+                pages.open(node);
+                for (var mistaken : mistakes.keySet()) {
+                    pages.await(TWO_MINUTES, "next start on " + mistaken + "\n\ninvalid value for parameter \""
+                            + mistakes.get(mistaken) + "\": \"...\"", "Fix it, or take the change back");
+                }
+                assertThat(pages.text()).doesNotContain("gigs", cluster.blueprint().home().toString());
+            }
+            pages.keepPicture("mistakes", false);
+            for (var node : mistakes.keySet()) {
+                Files.writeString(node.files().config(), files.get(node));
+                node.signalPostmaster("HUP");
+            }
 
             primary.sql("select pg_replica.pause()");
             pages.awaitAgreed(all, "but maintenance mode is on", "until you call pg_replica.resume()");
@@ -106,11 +124,19 @@ class VerdictPagesTest {
             standby.sql("select pg_reload_conf()");
             primary.sql("select pg_replica.reinit('" + standby + "')");
             pages.awaitAgreed(List.of(primary, witness), "cloning", "Writes stop, because no standby can take over.",
-                    "a failover can lose the newest");
+                    "New commits are on " + primary + " only");
             pages.keepPicture("clone", true);
             Files.createFile(goOn);
             standby.awaitStreaming(LIMIT);
             pages.awaitAgreed(all, standby + " can take over.", NO_LOSS);
+
+            primary.sql("call pg_replica.set('pg_replica.sync_mode', 'quorum')");
+            pages.open(primary);
+            pages.await(TWO_MINUTES, primary + " is the primary\n", "Writes stop, because too few standbys are left");
+            pages.keepPicture("quorum", false);
+            standby.stop();
+            pages.await(LIMIT, "Writes on this node\nthey wait");
+            pages.keepPicture("commits-wait", false);
         }
     }
 
@@ -156,7 +182,7 @@ class VerdictPagesTest {
             for (var node : cluster.others(standby)) {
                 pages.open(node);
                 pages.await(TWO_MINUTES.minusNanos(System.nanoTime() - begun), "lock_timeout",
-                        "check() on " + standby + " it finds a problem in", "next start");
+                        "next start on " + standby);
             }
             pages.keepPicture("problems", false);
 

@@ -90,7 +90,7 @@ public sealed interface Event {
     /** The logical slots of a primary: the host's list, and for people the names of those that are copied, or not. */
     record LogicalSlotsSeen(String list, String copied, String uncopied) implements Event {}
 
-    /** The names of the rows in which {@code check()} finds a problem here; empty until this is told. */
+    /** The rows in which {@code check()} finds a problem here, as one text; empty until this is told. */
     record ProblemsFound(String rows) implements Event {}
 
     /** The setting {@code pg_replica.zone}; empty until this is told. */

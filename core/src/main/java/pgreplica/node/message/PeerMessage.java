@@ -121,8 +121,7 @@ public sealed interface PeerMessage {
      * @param silent    the nodes that do not answer the sender
      * @param notes     for each node, what is wrong with it beyond its own reason
      * @param obstacles for each node that answers, why a switchover to it is not possible
-     * @param problems  the rows in which {@code check()} finds a problem, for each node that has told the sender of
-     *                  some
+     * @param problems  what {@code check()} finds, as one text for each node that has told the sender of a problem
      */
     record Verdict(Term term, Words words, String risk, SortedSet<NodeId> missing, SortedSet<NodeId> silent,
             SortedMap<NodeId, String> notes, SortedMap<NodeId, String> obstacles,

@@ -92,7 +92,7 @@ public sealed interface Request {
         return switch (this) {
             case Failover _ -> "failover";
             case Switchover _ -> "switchover";
-            case CanTakeOver _ -> "can_take_over";
+            case CanTakeOver _ -> "the dry run";
             case Restart _ -> "restart";
             case Pause(var paused) -> paused ? "pause" : "resume";
             case Reinit _ -> "reinit";

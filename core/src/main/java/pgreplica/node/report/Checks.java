@@ -19,6 +19,7 @@ import pgreplica.node.state.Turn;
 /** The rows of {@code check()} that the core knows: setting, value, ok, problem, fix. The host adds the others. */
 @OnlyReads
 public final class Checks {
+    private static final String NOT_PROMOTED = "If this stays, see \"No node is promoted\" in troubleshooting.md.";
     private static final int NO_PROGRESS_SECONDS = 30;
     /** A switchover or the restart of a standby is over sooner, and is no problem for {@code check()}. */
     private static final long PROBLEM_AFTER_MILLIS = 10_000;
@@ -36,8 +37,13 @@ public final class Checks {
         return List.copyOf(rows);
     }
 
-    /** Why this node knows no primary, and what to do. */
-    static String wayToPrimary(Turn turn) {
+    /** Why this node knows no primary, and what to do. If the leader answers, its words are the cause. */
+    static String wayToPrimary(Turn turn, boolean leaderAnswers) {
+        if (leaderAnswers && cluster(turn).get(3).isEmpty()) {
+            var leader = turn.leaderNode().get();
+            String reason = OwnStatus.of(turn, leader).reason();
+            return (reason.isEmpty() ? "" : "The leader " + leader + " says: " + reason + ". ") + NOT_PROMOTED;
+        }
         for (var row : List.of(cluster(turn), primary(turn))) {
             String why = row.get(3);
             if (!why.isEmpty()) return "The cause: " + why + ". " + row.get(4);
@@ -159,8 +165,7 @@ public final class Checks {
                             + "\"Permanent loss of quorum\" in troubleshooting.md.");
         }
         if (FollowedCluster.isFollowed(turn)) return row("primary", "in another cluster", "", "");
-        return row("primary", "", "no node accepts writes" + wordsOf(turn, leader.get()),
-                "If this stays, see \"No node is promoted\" in troubleshooting.md.");
+        return row("primary", "", "no node accepts writes" + wordsOf(turn, leader.get()), NOT_PROMOTED);
     }
 
     private static List<String> otherCluster(Turn turn) {

@@ -6,6 +6,8 @@ import java.util.Optional;
 import pgreplica.base.Division;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
+import pgreplica.base.Problems;
+import pgreplica.base.Redaction;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.Appointment;
 import pgreplica.cluster.ChangeCause;
@@ -55,7 +57,10 @@ public final class Publisher {
     }
 
     public static void found(Turn turn, String problems) {
-        turn.reported = turn.reported.withVerdict(turn.self(), Verdicts.own(turn, problems), 0);
+        var nodes = new ArrayList<String>();
+        for (var listed : turn.settings.listed()) nodes.add(listed.node().name());
+        var verdict = Verdicts.own(turn, Problems.withoutValues(problems, new Redaction(nodes)));
+        turn.reported = turn.reported.withVerdict(turn.self(), verdict, 0);
         publishNow(turn);
     }
 
@@ -135,15 +140,12 @@ public final class Publisher {
                 List.of(List.of(words.headline(), words.outlook(), words.loss(), words.advice())));
     }
 
-    /** Each node finds a difference between the nodes, and its page need not repeat that for the others. */
     public static Action.Table problemsOfOthers(Turn turn) {
         var rows = new ArrayList<List<String>>();
-        Verdicts.shown(turn).problems().forEach((node, names) -> {
-            if (!node.equals(turn.self()) && !names.equals(Verdicts.problems(turn, turn.self())))
-                rows.add(List.of("check() on " + node, "it finds a problem in " + names,
-                        "See the status page of " + node + "."));
+        Verdicts.shown(turn).problems().forEach((node, problems) -> {
+            if (!node.equals(turn.self())) rows.addAll(Problems.rows(node, problems));
         });
-        return new Action.Table("others", List.of("setting", "problem", "fix"), List.copyOf(rows));
+        return new Action.Table("others", List.of("node", "setting", "problem", "fix"), List.copyOf(rows));
     }
 
     public static Action.Table members(Turn turn) {

@@ -39,7 +39,7 @@ final class Verdicts {
         return told != null ? told : own(turn);
     }
 
-    /** The rows in which {@code check()} finds a problem on a node, as that node has last told this one. */
+    /** The problems that {@code check()} finds on a node, as that node has last told this one. */
     static String problems(Turn turn, NodeId node) {
         var told = turn.reported.verdicts().get(node);
         boolean isCurrent = told != null && (node.equals(turn.self()) || told.term().equals(turn.term()));
@@ -57,7 +57,7 @@ final class Verdicts {
         var noted = new TreeSet<NodeId>();
         var notes = new TreeMap<NodeId, String>();
         var obstacles = new TreeMap<NodeId, String>();
-        var redundancy = isShared(turn) ? Redundancy.of(turn) : new Redundancy("", FrozenSet.empty(), "");
+        var redundancy = isShared(turn) ? Redundancy.of(turn) : new Redundancy("", FrozenSet.empty(), "", false);
         for (var listed : turn.settings.listed()) {
             var node = listed.node();
             if (!Membership.answers(turn, node)) {
@@ -69,7 +69,7 @@ final class Verdicts {
             obstacles.put(node, Overview.obstacle(turn, node));
             var its = Overview.notes(turn, node, obstacles.get(node));
             if (!its.isEmpty() || !Overview.reason(OwnStatus.of(turn, node)).isEmpty()) noted.add(node);
-            if (turn.leaderNode().equals(Optional.of(node))) its.addAll(Overview.ofCluster(turn, redundancy.risk()));
+            if (turn.leaderNode().equals(Optional.of(node))) its.addAll(Overview.ofCluster(turn, redundancy.trouble()));
             notes.put(node, Texts.list(its, "; "));
         }
         var words = isShared(turn) ? words(turn, redundancy, silent, noted) : withoutPrimary(turn);
@@ -84,7 +84,7 @@ final class Verdicts {
         unwell.addAll(redundancy.missing());
         var troubles = new ArrayList<String>();
         var advice = new ArrayList<String>();
-        if (!redundancy.risk().isEmpty()) troubles.add(redundancy.risk());
+        if (!redundancy.trouble().isEmpty()) troubles.add(redundancy.trouble());
         else if (!unwell.isEmpty())
             troubles.add(Texts.list(unwell) + (unwell.size() == 1 ? " needs" : " need") + " attention");
         else Quorum.shortfall(turn).ifPresent(troubles::add);
@@ -112,6 +112,10 @@ final class Verdicts {
     }
 
     private static String loss(Turn turn) {
+        if (!turn.cluster.sync().waits() && !turn.cluster.sync().members().isEmpty()) {
+            return "New commits are on " + Primary.takingWrites(turn).get() + " only, until a standby has caught up. "
+                    + "No standby is promoted without them, unless you accept their loss.";
+        }
         if (!turn.cluster.sync().waits()) return "Commits wait for no standby, so a failover can lose the newest ones.";
         return Quorum.mayBeSkipped(turn)
                 ? "pg_replica.allow_weaker_commit lets commits skip the standbys, so a failover can lose such commits."
@@ -123,6 +127,6 @@ final class Verdicts {
         boolean knows = turn.leaderNode().filter(leader -> Membership.answers(turn, leader)).isPresent();
         String headline = knows ? "No node accepts writes"
                 : turn.self() + " reaches no " + (FollowedCluster.isFollowed(turn) ? "leader" : "primary");
-        return new Verdict.Words(headline, "", "", Checks.wayToPrimary(turn));
+        return new Verdict.Words(headline, "", "", Checks.wayToPrimary(turn, knows));
     }
 }

@@ -1,42 +1,19 @@
-package pgreplica.http;
+package pgreplica.base;
 
 import static pgreplica.base.Secrets.HIDDEN;
 import static pgreplica.base.Secrets.isBlank;
 
-import java.util.ArrayList;
 import java.util.List;
-import pgreplica.base.Secrets;
 
 /**
- * Takes values out of messages, because the health port needs no password. Unlike {@link Secrets} it hides names and
- * paths, too.
+ * Takes values out of messages, because the health port needs no password. Unlike {@link Secrets} it hides paths, too,
+ * and all names but those of nodes and settings.
  *
  * @param nodes the names that may stay in quotes
  */
-record Redaction(List<String> nodes) {
-    private static final List<String> MESSAGES = List.of("reason", "fence_reason", "takeover_obstacle", "problem",
-            "fix", "attention", "advice");
-
-    static Redaction of(Facts facts) {
-        var members = facts.table("members");
-        var nodes = new ArrayList<>(List.of(facts.names().node(), "other cluster"));
-        for (var row : members.rows()) nodes.add(members.value(row, "node"));
-        return new Redaction(nodes);
-    }
-
-    Table of(Table table) {
-        var rows = new ArrayList<List<String>>();
-        for (var row : table.rows()) {
-            var values = new ArrayList<String>();
-            for (int i = 0; i < row.size(); i++)
-                values.add(MESSAGES.contains(table.columns().get(i)) ? of(row.get(i)) : row.get(i));
-            rows.add(values);
-        }
-        return new Table(table.columns(), rows);
-    }
-
+public record Redaction(List<String> nodes) {
     /** Hides what stands in quotes, paths, the value of each name=value, and the output of commands. */
-    String of(String message) {
+    public String of(String message) {
         var text = Secrets.readablePart(message);
         var out = new StringBuilder();
         int at = 0;
@@ -44,7 +21,8 @@ record Redaction(List<String> nodes) {
             if (text.charAt(at) == '"') {
                 int end = Secrets.closingQuote(text, at);
                 var quoted = text.substring(at + 1, end);
-                boolean stays = nodes.contains(quoted) || isSectionOfManual(text, at, end);
+                boolean stays = nodes.contains(quoted) || quoted.equals("other cluster") || isSetting(text, at, quoted)
+                        || isSectionOfManual(text, at, end);
                 out.append('"').append(stays ? quoted : HIDDEN).append('"');
                 at = end + 1;
             } else if (beginsValue(text, at)) {
@@ -55,6 +33,16 @@ record Redaction(List<String> nodes) {
             }
         }
         return out.toString();
+    }
+
+    /** Whether these quotes hold a name, as in: invalid value for parameter "shared_buffers". */
+    private static boolean isSetting(String text, int opening, String quoted) {
+        for (int i = 0; i < quoted.length(); i++) {
+            char c = quoted.charAt(i);
+            boolean isLetter = c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z';
+            if (!isLetter && (i == 0 || "_.0123456789".indexOf(c) < 0)) return false;
+        }
+        return text.substring(0, opening).endsWith("parameter ");
     }
 
     /** Whether the quotes at these positions hold a heading, as in: see "Commits hang" in troubleshooting.md. */
