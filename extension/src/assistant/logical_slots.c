@@ -4,7 +4,8 @@
  *
  * A reader that finds no slot may make a new one, and miss rows without an error.  So each node writes down the
  * primary's list of logical slots.  A new primary gives each name that it has no usable slot for to a physical slot.
- * So do its standbys, because since 16 a reader can make its slot there.
+ * So do its standbys, because since 16 a reader can make its slot there.  A standby also writes down the slots that
+ * were made on it, and keeps their names when a rewind or clone has removed them.
  */
 #include "postgres.h"
 #include "base/compat.h"
@@ -31,14 +32,18 @@
 /* Begins the list that a primary writes down for itself. */
 #define OWN "own "
 #define LIST_PATH pgr_sprintf("%s/" PGR_STORE_LOGICAL_SLOTS, pgr_state_dir)
+#define STANDBY_LIST_PATH pgr_sprintf("%s/" PGR_STORE_STANDBY_SLOTS, pgr_state_dir)
 #define HEARD (&pgr_published[PGR_PUBLISHED_SLOTS])
 #define AWAIT_FENCE_MS 50
+#define AWAIT_START_MS 1000
 
 /* Some readers add a little to their position.  The record that begins a timeline is longer, and so is a commit. */
 #define POSITION_SLACK 32
 #define WATCHED_SLOTS 1024
 
+/* The lists in the two files: the primary's, and that of the slots that were made on this standby. */
 static char *known = NULL;
+static char *made_here = NULL;
 
 /* In shared memory, by the slot's place: whether a reader has streamed from it since the promotion. */
 static volatile bool *resumed;
@@ -66,6 +71,15 @@ pgr_slot_fate(const ReplicationSlot *slot)
 	return pgr_is_failover_slot(slot) ? PGR_SLOT_COPIED : PGR_SLOT_UNCOPIED;
 }
 
+static bool
+was_heard(PgrSlotFate fate, const char *name, bool unheard)
+{
+	char entry[NAMEDATALEN + 2];
+	int length = snprintf(entry, sizeof(entry), name[0] != '\0' ? "%c%s " : "%c%s", fate, name);
+
+	return pg_atomic_read_u64(&HEARD->at_ms) == 0 ? unheard : memmem(HEARD->data, HEARD->length, entry, length) != NULL;
+}
+
 /* Without locks, for the voting loop: a slot that changes meanwhile is listed right the next time. */
 char *
 pgr_logical_slots_here(PgrSlotFate fate)
@@ -80,7 +94,8 @@ pgr_logical_slots_here(PgrSlotFate fate)
 
 		if (its != PGR_SLOT_ANY && fate == PGR_SLOT_ANY)
 			appendStringInfo(&list, "%c%s ", its, NameStr(slot->data.name));
-		else if (its != PGR_SLOT_ANY && its == fate)
+		else if (its != PGR_SLOT_ANY && its == fate &&
+				 !(RecoveryInProgress() && its == PGR_SLOT_LEFT_BEHIND && was_heard(its, NameStr(slot->data.name), true)))
 			appendStringInfo(&list, "%s%s", list.len > 0 ? ", " : "", NameStr(slot->data.name));
 	}
 	return list.data;
@@ -89,24 +104,35 @@ pgr_logical_slots_here(PgrSlotFate fate)
 bool
 pgr_logical_slots_has_copied(const char *name, bool unheard)
 {
-	char entry[NAMEDATALEN + 2];
-	int length = snprintf(entry, sizeof(entry), name[0] != '\0' ? "%c%s " : "%c%s", PGR_SLOT_COPIED, name);
-
-	return pg_atomic_read_u64(&HEARD->at_ms) == 0 ? unheard : memmem(HEARD->data, HEARD->length, entry, length) != NULL;
+	return was_heard(PGR_SLOT_COPIED, name, unheard);
 }
 
 static void
-remember(const char *list)
+recall(const char *path, char **kept)
 {
-	static bool written = true;
+	if (*kept == NULL && (*kept = pgr_file_read(path, PGR_PUBLISHED_SIZE, NULL)) == NULL)
+		*kept = strdup("");
+}
 
-	if (written && strcmp(list, known) == 0)
+static void
+remember(const char *path, char **kept, const char *list)
+{
+	static bool has_failed[2];
+	bool *failed = &has_failed[kept == &made_here];
+
+	if (!*failed && strcmp(list, *kept) == 0)
 		return;
-	free(known);
-	known = strdup(list);
-	written = pgr_file_write(LIST_PATH, list, strlen(list));
-	if (!written)
-		ereport(LOG, (errcode_for_file_access(), errmsg("pg_replica could not write \"%s\": %m", LIST_PATH)));
+	free(*kept);
+	*kept = strdup(list);
+	*failed = !pgr_file_write(path, list, strlen(list));
+	if (*failed)
+		ereport(LOG, (errcode_for_file_access(), errmsg("pg_replica could not write \"%s\": %m", path)));
+}
+
+static bool
+was_made_here(const char *name)
+{
+	return strstr(made_here, pgr_sprintf("%c%s ", PGR_SLOT_UNCOPIED, name)) != NULL;
 }
 
 /*
@@ -124,7 +150,8 @@ drop_former_slots(const char *list, bool was_primary)
 		const char *name = NameStr(slot.data.name);
 		PgrSlotFate fate = pgr_slot_fate(&slot);
 
-		if (fate == PGR_SLOT_ANY || PgrSlotIsSynced(&slot) || !(was_primary || fate == PGR_SLOT_LEFT_BEHIND))
+		if (fate == PGR_SLOT_ANY || PgrSlotIsSynced(&slot) ||
+			!(was_primary || (fate == PGR_SLOT_LEFT_BEHIND && !was_made_here(name))))
 			continue;
 		if ((fate == PGR_SLOT_COPIED || fate == PGR_SLOT_LEFT_BEHIND) &&
 			strstr(list, pgr_sprintf("%c%s ", fate, name)) != NULL)
@@ -225,6 +252,8 @@ putmessage(char type, const char *message, size_t length)
 {
 	if (type == 'W' && MyReplicationSlot != NULL && !RecoveryInProgress())
 		check_start_of_stream();
+	else if (type == 'W')
+		pgr_assistant_wake();
 	return original->putmessage(type, message, length);
 }
 
@@ -247,6 +276,26 @@ pgr_logical_slots_init(void)
 	pgr_admission_of_logical_reader = admit_reader;
 }
 
+/* A slot that is missing at the start was lost.  One that goes later was dropped.  A primary has the other list. */
+static void
+tend_slots_made_here(bool was_primary)
+{
+	char *rest = pstrdup(made_here);
+	StringInfoData list;
+	ReplicationSlot slot;
+
+	for (char *entry = strsep(&rest, " "); rest != NULL && !*pgr_standby_slots_are_settled; entry = strsep(&rest, " "))
+		if (!keep_name_taken(entry, true))
+			return;
+	*pgr_standby_slots_are_settled = true;
+	initStringInfo(&list);
+	for (int i = 0; !was_primary && pgr_slot_next(&i, &slot);)
+		if (pgr_slot_fate(&slot) != PGR_SLOT_ANY &&
+			(SlotIsLogical(&slot) ? !pgr_is_failover_slot(&slot) : was_made_here(NameStr(slot.data.name))))
+			appendStringInfo(&list, "%c%s ", PGR_SLOT_UNCOPIED, NameStr(slot.data.name));
+	remember(STANDBY_LIST_PATH, &made_here, list.data);
+}
+
 void
 pgr_logical_slots_tend(void)
 {
@@ -254,16 +303,20 @@ pgr_logical_slots_tend(void)
 	bool taken = true;
 	char *list, *rest;
 
+	recall(LIST_PATH, &known);
+	recall(STANDBY_LIST_PATH, &made_here);
+	*pgr_standby_slots_are_settled |= made_here[0] == '\0';
+	if (!*pgr_standby_slots_are_settled)
+		pgr_assistant_turn_within(AWAIT_START_MS);
 	/* Before recovery begins, the slots on disk are not read yet. */
 	if (standby && XLogRecPtrIsInvalid(GetXLogReplayRecPtr(NULL)))
 		return;
-	if (known == NULL && (known = pgr_file_read(LIST_PATH, PGR_PUBLISHED_SIZE, NULL)) == NULL)
-		known = strdup("");
+	tend_slots_made_here(strstr(known, OWN) == known);
 	if (!*pgr_slots_are_settled && pg_atomic_read_u64(&HEARD->at_ms) != 0)
 	{
 		list = pgr_facts_published(PGR_PUBLISHED_SLOTS);
 		drop_former_slots(list, strstr(known, OWN) == known);
-		remember(list);
+		remember(LIST_PATH, &known, list);
 		pfree(list);
 	}
 	if (!*pgr_slots_are_settled)
@@ -289,7 +342,7 @@ pgr_logical_slots_tend(void)
 	}
 	list = pgr_logical_slots_here(PGR_SLOT_ANY);
 	rest = psprintf("%s%s", list[0] != '\0' ? OWN : "", list);
-	remember(rest);
+	remember(LIST_PATH, &known, rest);
 	pfree(rest);
 	pfree(list);
 	*pgr_slots_are_settled = true;

@@ -21,7 +21,10 @@ typedef enum PgrSlotFate
 extern bool pgr_is_failover_slot(const ReplicationSlot *slot);
 extern PgrSlotFate pgr_slot_fate(const ReplicationSlot *slot);
 
-/* Palloc'd: the names of this server's slots with this fate, for people; with PGR_SLOT_ANY the list of all. */
+/*
+ * Palloc'd: the names of this server's slots with this fate, for people; with PGR_SLOT_ANY the list of all.  A standby
+ * leaves out the names that it keeps taken for the primary.
+ */
 extern char *pgr_logical_slots_here(PgrSlotFate fate);
 
 /* Whether the primary's list has this slot as a copied one, or with "" any.  "unheard" is the answer without a list. */

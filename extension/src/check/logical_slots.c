@@ -25,9 +25,7 @@ pgr_report_logical_slots(PgrReport *to)
 						 "Stop the reader, and run SELECT pg_drop_replication_slot('...') here, or for a copy on the "
 						 "primary. Then set the reader up anew, with a new copy of the data: see \"A slot is lost\" in "
 						 "troubleshooting.md.");
-	if (RecoveryInProgress())
-		return;
-	if (uncopied[0] != '\0' && pgr_node_count() > 1)
+	if (uncopied[0] != '\0' && !RecoveryInProgress() && pgr_node_count() > 1)
 		pgr_check_report(to, "logical slots", uncopied, false,
 						 "they stay behind at the next failover, and switchover() and restart() refuse",
 						 PGR_KEEP_LOGICAL_SLOTS);

@@ -33,6 +33,7 @@ static pg_atomic_uint64 *awaited_since;
 
 static pg_atomic_uint64 *logins_wait_until;
 volatile bool *pgr_slots_are_settled;
+volatile bool *pgr_standby_slots_are_settled;
 
 void
 pgr_opening_init(void)
@@ -40,6 +41,7 @@ pgr_opening_init(void)
 	awaited_since = pgr_shared_part(sizeof(pg_atomic_uint64));
 	logins_wait_until = pgr_shared_part(sizeof(pg_atomic_uint64));
 	pgr_slots_are_settled = pgr_shared_part(sizeof(bool));
+	pgr_standby_slots_are_settled = pgr_shared_part(sizeof(bool));
 }
 
 int64
@@ -85,11 +87,11 @@ pgr_opening_await_slots(void)
 	int64 until = pgr_now_ms() + READERS_WAIT_MS;
 
 	/* A copy of a node has no assistant. */
-	while (!*pgr_slots_are_settled && !RecoveryInProgress() && pgr_config.original == NULL)
+	while (!*(RecoveryInProgress() ? pgr_standby_slots_are_settled : pgr_slots_are_settled) && pgr_config.original == NULL)
 	{
 		if (pgr_now_ms() > until)
 			ereport(ERROR, (errcode(ERRCODE_CANNOT_CONNECT_NOW),
-							errmsg("this new primary has not yet marked the logical slots that were left behind"),
+							errmsg("this node has not yet marked the logical slots that were left behind"),
 							errhint("Try again, and see the server log.")));
 		pg_usleep(10 * 1000L);
 		CHECK_FOR_INTERRUPTS();

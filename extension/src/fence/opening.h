@@ -21,6 +21,7 @@ extern void pgr_opening_await_at_login(PgrFenceShared *fence);
 
 /* Whether this primary has taken the names of the logical slots that were left behind.  Until then readers wait. */
 extern volatile bool *pgr_slots_are_settled;
+extern volatile bool *pgr_standby_slots_are_settled; /* the same for those that were made on this standby */
 extern void pgr_opening_await_slots(void);
 
 /* The server shuts down.  A background worker with a signal handler of its own would not notice that while it waits. */

@@ -55,7 +55,8 @@ is_of_host(const char *name)
 	return strcmp(name, PGR_STORE_LOCK) == 0 || strcmp(name, PGR_STORE_START_NUMBER) == 0 ||
 		   strcmp(name, PGR_STORE_WORK) == 0 || strcmp(name, PGR_STORE_ADDRESSES) == 0 ||
 		   strcmp(name, PGR_STORE_COPIED_SLOTS) == 0 || strcmp(name, PGR_STORE_DATA_DIRECTORY) == 0 ||
-		   strcmp(name, PGR_STORE_LIMITS) == 0 || strcmp(name, PGR_STORE_LOGICAL_SLOTS) == 0;
+		   strcmp(name, PGR_STORE_LIMITS) == 0 || strcmp(name, PGR_STORE_LOGICAL_SLOTS) == 0 ||
+		   strcmp(name, PGR_STORE_STANDBY_SLOTS) == 0;
 }
 
 static bool

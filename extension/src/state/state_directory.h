@@ -45,6 +45,7 @@ extern uint8 *pgr_state_directory_read(const char *name, int32 *length, bool *mi
 #define PGR_STORE_ADDRESSES "addresses"
 #define PGR_STORE_COPIED_SLOTS "copied_slots"
 #define PGR_STORE_LOGICAL_SLOTS "logical_slots"
+#define PGR_STORE_STANDBY_SLOTS "standby_slots"
 #define PGR_STORE_DATA_DIRECTORY "data_directory"
 #define PGR_STORE_NODES "nodes"
 #define PGR_STORE_LIMITS "limits"
