@@ -18,6 +18,7 @@
 #include "base/process.h"
 #include "before_start.h"
 #include "check/configuration.h"
+#include "fence/confirmed.h"
 #include "fence/fence.h"
 #include "fence/sync_readers.h"
 #include "http/http.h"
@@ -97,6 +98,7 @@ shmem_startup(void)
 		return;
 	pgr_fence_reset();
 	pgr_sync_reset();
+	pgr_outsiders_init();
 	pgr_promotion_withdraw();
 	(void) pgr_history_remove_placeholders();
 	on_shmem_exit(pgr_before_start_recovery, 0);

@@ -266,6 +266,8 @@ authentication(Port *port, int status)
 		end_former_senders(name);
 	if (physical && is_of_a_receiver(name))
 		pgr_marks_begin();
+	if (physical && !ours)
+		pgr_outsiders_begin(name);
 	if (am_walsender)
 		pgr_sync_enter(name);
 	else

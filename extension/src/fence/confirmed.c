@@ -3,6 +3,7 @@
  *		How far a standby may show commits: those that no failover discards (promise P19, decision 56).
  *
  * The primary says it (marks.c), the WAL receiver notes it (receiver/hold.c), and readers wait for it (reads.c).
+ * Readers of WAL (outsiders.c) and queries of sequences (sequences.c) wait for the same, also on the primary.
  */
 #include "postgres.h"
 
@@ -10,16 +11,26 @@
 
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
+#include "miscadmin.h"
+#include "replication/syncrep.h"
 #include "replication/walreceiver.h"
+#include "replication/walsender_private.h"
 
 #include "base/clock.h"
 #include "base/hot.h"
 #include "base/process.h"
 #include "fence/confirmed.h"
+#include "fence/fence.h"
 #include "fence/sleepers.h"
+#include "settings/settings.h"
 #include "state/shared_memory.h"
 
 #define LONGEST_PAUSE_MS 50
+/* Standbys nearby confirm within this time, and a busy primary sends its next mark. */
+#define SHORT_WAIT_MS 2
+#define SHORT_PAUSE_US 250
+/* A session whose client has gone would wait for ever.  quorum_available does without standbys in half of this. */
+#define PATIENCE_IN_TIMEOUTS 10
 
 PgrConfirmedShared *pgr_confirmed PGR_HOT_DATA = NULL;
 
@@ -74,4 +85,65 @@ pgr_confirmed_ask(int64 since_ms)
 	if (pg_atomic_exchange_u32(&pgr_confirmed->asks, 1) == 0)
 		WalRcvForceReply();
 	return Min((pgr_now_ms() - since_ms) / 2 + 1, LONGEST_PAUSE_MS);
+}
+
+XLogRecPtr
+pgr_confirmed_own_flush(TimeLineID *timeline)
+{
+	XLogRecPtr replayed, received;
+
+	if (!RecoveryInProgress())
+		return GetFlushRecPtr(timeline);
+	replayed = GetXLogReplayRecPtr(NULL);
+	received = GetWalRcvFlushRecPtr(NULL, timeline);
+	return Max(replayed, received);
+}
+
+/* As for a mark, the standbys' position is read first, and counts only if the core still vouches after that. */
+bool
+pgr_confirmed_includes(XLogRecPtr end)
+{
+	static XLogRecPtr flushed = InvalidXLogRecPtr;
+	static XLogRecPtr vouched = InvalidXLogRecPtr;
+	XLogRecPtr confirmed;
+
+	if (end <= vouched || pgr_sync_mode == PGR_SYNC_OFF)
+		return true;
+	if (RecoveryInProgress())
+	{
+		if (end > flushed)
+			flushed = pgr_confirmed_own_flush(NULL);
+		return end <= flushed && pgr_confirmed_covers(end);
+	}
+	confirmed = *(volatile XLogRecPtr *) &WalSndCtl->lsn[SYNC_REP_WAIT_FLUSH];
+	pg_memory_barrier();
+	if (pg_atomic_read_u32(&pgr_confirmed->for_standbys) != 0)
+		vouched = confirmed;
+	return end <= vouched || pg_atomic_read_u32(&pgr_fence->quorum) == 0;
+}
+
+void
+pgr_confirmed_give_up(void)
+{
+	ereport(ERROR, (errcode(ERRCODE_CANNOT_CONNECT_NOW),
+					errmsg("cannot hand out what a failover may discard: the cluster has not confirmed this node's WAL"),
+					errhint("Try again; pg_replica.members() says which node is the primary, and what it waits for.")));
+}
+
+/* Nobody wakes this process, which would cost each commit something.  Its latch stays as it is. */
+void
+pgr_confirmed_pause(int64 since_ms)
+{
+	int64 waited_ms = pgr_now_ms() - since_ms;
+
+	if (MyBackendType == B_BACKEND && waited_ms > (int64) PATIENCE_IN_TIMEOUTS * pgr_election_timeout)
+		pgr_confirmed_give_up();
+	if (waited_ms > SHORT_WAIT_MS && RecoveryInProgress())
+		(void) pgr_confirmed_ask(since_ms);
+	if (waited_ms > SHORT_WAIT_MS)
+		(void) WaitLatch(NULL, WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, Min(waited_ms / 8 + 1, LONGEST_PAUSE_MS),
+						 WaitEventExtensionNew("PgReplicaConfirmation"));
+	else
+		pg_usleep(SHORT_PAUSE_US);
+	CHECK_FOR_INTERRUPTS();
 }

@@ -47,6 +47,18 @@ extern void pgr_confirmed_raise(XLogRecPtr end);
 /* For who waits for a mark: asks the primary, and returns how long to sleep before asking again. */
 extern long pgr_confirmed_ask(int64 since_ms);
 
+/* Whether no automatic failover discards this node's WAL up to here, or no mode promises that. */
+extern bool pgr_confirmed_includes(XLogRecPtr end);
+extern XLogRecPtr pgr_confirmed_own_flush(TimeLineID *timeline);
+
+/* For who waits for that: sleeps between two looks, and serves interrupts.  A session's wait ends with an ERROR. */
+extern void pgr_confirmed_pause(int64 since_ms);
+extern void pgr_confirmed_give_up(void);
+
+/* fence/outsiders.c: when all libraries are loaded, and at the login of any other physical reader than a node. */
+extern void pgr_outsiders_init(void);
+extern void pgr_outsiders_begin(const char *name);
+
 /* fence/marks.c, at the login of a node's WAL receiver. */
 extern void pgr_marks_begin(void);
 

@@ -12,6 +12,7 @@ import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.function.BooleanSupplier;
 import java.util.stream.Collectors;
 
 import org.junit.jupiter.api.Tag;
@@ -61,7 +62,7 @@ class SlotExtensionTest {
                 switch (fault) {
                     case "switchover" -> Checks.switchOver(former, cluster.others(former).getFirst());
                     case "kill" -> {
-                        sendPositionThatIsLost(former, reader);
+                        sendPositionThatIsLost(former, reader, mode.equals("off"));
                         if (mode.equals("off")) commitWhatIsLost(former, reader);
                         former.kill();
                     }
@@ -76,17 +77,19 @@ class SlotExtensionTest {
         }
     }
 
-    /** From now on the standbys get nothing. Keepalives tell the reader of WAL that has no change for it. */
-    private static void sendPositionThatIsLost(Node primary, ChangeReader reader) throws Exception {
+    /** From now on the standbys get nothing. With "off", keepalives tell the reader of WAL all the same. */
+    private static void sendPositionThatIsLost(Node primary, ChangeReader reader, boolean isOff) throws Exception {
         try (var session = Session.open(primary.superuser("app"), LIMIT)) {
             session.query("begin; lock ledger in share mode", LIMIT);
             reader.awaitSameAs(primary);
             primary.freezeTitled("walsender replicator");
             var lost = primary.sql("select pg_logical_emit_message(false, '', repeat('x', 1000000))").single();
             primary.sql("select pg_switch_wal()");
-            Await.condition("the reader has heard of " + lost, LIMIT, () -> !primary
-                    .sql("select from pg_stat_replication where flush_lsn >= '" + lost + "'").values().isEmpty(),
-                    reader::describe);
+            BooleanSupplier hasHeard = () -> !primary
+                    .sql("select from pg_stat_replication where flush_lsn >= '" + lost + "'").values().isEmpty();
+            if (isOff) Await.condition("the reader has heard of " + lost, LIMIT, hasHeard, reader::describe);
+            else Await.staysTrue("the reader has not heard of " + lost, Duration.ofSeconds(2),
+                    () -> !hasHeard.getAsBoolean(), reader::describe);
         }
     }
 

@@ -30,7 +30,7 @@ class ExternalStandbyTest {
     @Guards(P11)
     @Tag("long")
     void aStandbyAheadOfTheForkIsReportedAndRebuilt() throws IOException {
-        try (var cluster = Cluster.of(3).start(); var outside = Cluster.of(1).plain().create()) {
+        try (var cluster = Cluster.of(3).syncMode("off").start(); var outside = Cluster.of(1).plain().create()) {
             var former = cluster.awaitWhole().awaitPrimary();
             var standby = outside.nodes().getFirst();
             var where = Sites.where(cluster.nodes());

@@ -39,5 +39,9 @@ public enum Guarantee {
     /** A replaced primary gives no answer to a session that knew it as the primary. */
     P18,
     /** A standby shows no commit that a failover discards. */
-    P19
+    P19,
+    /** No reader outside the cluster gets WAL or changes that a failover discards. */
+    P20,
+    /** A number that a query has got from a sequence never comes again. */
+    P21
 }

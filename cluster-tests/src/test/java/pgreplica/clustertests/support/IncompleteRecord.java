@@ -21,6 +21,10 @@ public final class IncompleteRecord {
 
     /** Kills the primary at such a moment. Its own WAL and that of the standbys end with the same whole segment. */
     public static void killWithin(Node primary, List<Node> standbys) throws IOException {
+        killWithin(primary, standbys, () -> {});
+    }
+
+    public static void killWithin(Node primary, List<Node> standbys, Runnable beforeTheKill) throws IOException {
         // A checkpoint that ended later would flush the whole record.
         Checks.checkpoint(primary);
         primary.sql("select pg_switch_wal()");
@@ -36,6 +40,7 @@ public final class IncompleteRecord {
             Await.condition(standby + " has the whole segment", Cluster.PRIMARY_LIMIT,
                     () -> standby.sql("select pg_last_wal_receive_lsn()").single().equals(flushed), standby::describe);
         }
+        beforeTheKill.run();
         primary.kill();
         // Nothing of this file was flushed.
         Files.deleteIfExists(primary.files().data().resolve("pg_wal").resolve(next.getFirst()));

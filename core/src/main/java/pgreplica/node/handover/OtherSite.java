@@ -24,7 +24,8 @@ public final class OtherSite {
         if (!Primary.servesHere(turn))
             return Optional.of("neither cluster has a primary; the other one " + turn.other.cluster().words());
         if (!Stages.mayBegin(turn)) return Optional.of(turn.self() + " shuts down");
-        if (FollowedCluster.confirmed(turn).equals(Lsn.ZERO)) {
+        // A WAL sender that has waited for a confirmation since its start has no position yet.
+        if (turn.observed.receivers().stream().noneMatch(receiver -> Names.isOfFollower(receiver.applicationName()))) {
             return Optional.of(
                     "no server of the other cluster receives WAL from here, and it " + turn.other.cluster().words());
         }

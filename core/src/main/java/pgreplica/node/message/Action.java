@@ -220,7 +220,8 @@ public sealed interface Action {
      * Which commits standbys may show (P19).
      *
      * @param forStandbys no failover discards what standbys confirm to the primary here, and it may tell them so
-     * @param forOwnWal   the standby here may show all its WAL, without a word of a primary
+     * @param forOwnWal   the standby here may show all its WAL, without a word of a primary; or the primary here may
+     *                    send all its WAL to the other site
      * @param hasPrimary  a broken stream can be replaced, for which replay must hold no commit back
      * @param confirmed   the standby here may show the commits up to here, without a word of a primary
      */

@@ -15,6 +15,7 @@ import pgreplica.node.facts.Primary;
 import pgreplica.node.facts.Reports;
 import pgreplica.node.message.Action;
 import pgreplica.node.message.SyncWish;
+import pgreplica.node.state.Leaving.Cause;
 import pgreplica.node.state.NodeState.SyncAsked;
 import pgreplica.node.state.Turn;
 
@@ -93,8 +94,8 @@ public final class SyncSetting {
         boolean forStandbys = Primary.servesHere(turn)
                 && (asked.vouched().forStandbys() || Primary.takesWritesHere(turn));
         // While WAL arrives, only its sender knows what commits wait for.
-        boolean forOwnWal = turn.observed.isStandby()
-                && (FollowedCluster.isFollowed(turn) || turn.gate.upstream().isEmpty() && isOnlyStandby(turn));
+        boolean forOwnWal = FollowedCluster.isFollowed(turn) || sendsAllToOtherSite(turn)
+                || turn.observed.isStandby() && turn.gate.upstream().isEmpty() && isOnlyStandby(turn);
         boolean hasPrimary = turn.gate.upstream().isPresent()
                 && turn.leaderNode().filter(leader -> Membership.answers(turn, leader))
                         .flatMap(leader -> turn.peer(leader).status()).filter(said -> said.phase() == Phase.PRIMARY)
@@ -103,6 +104,12 @@ public final class SyncSetting {
         if (vouched.equals(asked.vouched())) return;
         turn.syncAsked = new SyncAsked(asked.text(), asked.atMillis(), asked.reads(), vouched);
         turn.act(vouched);
+    }
+
+    /** After the last write, the other site gets all WAL, whether or not the standbys here confirm it. */
+    private static boolean sendsAllToOtherSite(Turn turn) {
+        return turn.handover().filter(handover -> handover.cause() == Cause.OTHER_SITE).isPresent()
+                && !turn.leaving.stage().leavesFenceOpen();
     }
 
     /**
