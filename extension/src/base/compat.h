@@ -276,6 +276,19 @@ pgr_find_setting(const char *name)
 #define PGR_FUNCTIONS_THAT_DECODE "pg_copy_logical_", "pg_create_logical_", "pg_logical_slot_"
 #endif
 
+/* The locks of this process: the length of MyProc->fpRelId, and a step in one of the lists MyProc->myProcLocks. */
+#if PG_VERSION_NUM >= 180000
+#define PGR_FAST_LOCKS FastPathLockSlotsPerBackend()
+#else
+#define PGR_FAST_LOCKS FP_LOCK_SLOTS_PER_BACKEND
+#endif
+#if PG_VERSION_NUM >= 160000
+#define PgrNextLink(link) ((void *) ((dlist_node *) (link))->next)
+#else
+#define PgrNextLink(link) ((void *) ((SHM_QUEUE *) (link))->next)
+#endif
+#define PgrLockIsHeld(tag, mode) LockHeldByMe(tag, mode PGR_SINCE_17(, false))
+
 /* Has the slot lost WAL that its user needs?  ("lost" in pg_replication_slots) */
 #if PG_VERSION_NUM >= 160000
 #define PgrSlotIsLost(slot) ((slot)->data.invalidated != RS_INVAL_NONE)

@@ -25,6 +25,7 @@
 #include "fence/commit_token.h"
 #include "fence/drain.h"
 #include "fence/fence.h"
+#include "fence/sequences.h"
 #include "fence/stale_answers.h"
 #include "settings/settings.h"
 
@@ -112,6 +113,8 @@ watched_flush_if_writable(void)
 static PGR_HOT int
 watched_putmessage(char type, const char *message, size_t length)
 {
+	if (pgr_sequences_are_used)
+		pgr_sequences_check_message(type, message);
 	look_again();
 	pgr_stale_check_message(type, message, length);
 	if (type == 'Z' && length == 1)
