@@ -23,6 +23,7 @@ public final class Checker {
     private final List<Read> reads;
     private final List<Read> allReads;
     private final List<Answer> answers;
+    private final List<Draw> draws;
     private final List<Contents> nodes;
     /** Present where loss is allowed, within bounds. */
     private final Optional<Forks> forks;
@@ -37,6 +38,7 @@ public final class Checker {
         this.allReads = history.reads();
         this.reads = allReads.stream().filter(Read::ofPrimary).toList();
         this.answers = history.answers();
+        this.draws = history.draws();
         this.nodes = nodes;
         this.forks = forks;
         this.held = nodes.getFirst().lists();
@@ -62,6 +64,7 @@ public final class Checker {
         answersAreRight();
         orderKept();
         if (forks.isEmpty()) seenStays();
+        if (forks.isEmpty()) numbersComeOnce();
         readsGoForward();
         noLatePrimary();
         oneOwner();
@@ -174,6 +177,14 @@ public final class Checker {
                 if (!gone.isEmpty()) broken(Rule.SEEN_STAYS, seenBy(read, list) + " saw " + Ids.text(gone)
                         + ", which is not there in the end");
             });
+        }
+    }
+
+    private void numbersComeOnce() {
+        var first = new HashMap<Long, Draw>();
+        for (var draw : draws) {
+            var earlier = first.putIfAbsent(draw.number(), draw);
+            if (earlier != null) broken(Rule.NUMBER_ONCE, draw + " after " + earlier);
         }
     }
 

@@ -17,6 +17,7 @@ public final class History implements AutoCloseable {
     private final List<Read> reads = new ArrayList<>();
     private final List<Waiver> waivers = new ArrayList<>();
     private final List<Answer> answers = new ArrayList<>();
+    private final List<Draw> draws = new ArrayList<>();
     private final BufferedWriter file;
 
     private History(BufferedWriter file) {
@@ -40,6 +41,7 @@ public final class History implements AutoCloseable {
             if (fields[0].equals("read")) history.add(Read.parse(fields));
             if (fields[0].equals("waiver")) history.add(Waiver.parse(fields));
             if (fields[0].equals("answer")) history.add(Answer.parse(fields));
+            if (fields[0].equals("draw")) history.add(Draw.parse(fields));
         }
         return history;
     }
@@ -64,6 +66,11 @@ public final class History implements AutoCloseable {
         write(answer.line());
     }
 
+    public synchronized void add(Draw draw) {
+        draws.add(draw);
+        write(draw.line());
+    }
+
     /** The history to judge: an append that an operator gave up may be there or not, whoever saw it. */
     public synchronized History judged() {
         var judged = inMemory();
@@ -80,6 +87,7 @@ public final class History implements AutoCloseable {
                     lists));
         }
         answers.stream().filter(answer -> !isWaived(answer)).forEach(judged::add);
+        draws.stream().filter(draw -> waivers.stream().noneMatch(waiver -> waiver.covers(draw))).forEach(judged::add);
         return judged;
     }
 
@@ -92,6 +100,10 @@ public final class History implements AutoCloseable {
 
     public synchronized List<Answer> answers() {
         return List.copyOf(answers);
+    }
+
+    public synchronized List<Draw> draws() {
+        return List.copyOf(draws);
     }
 
     public synchronized List<Append> appends() {

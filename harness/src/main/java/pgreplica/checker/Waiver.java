@@ -14,6 +14,10 @@ public record Waiver(long fromNanos, long untilNanos, boolean forgotten) {
         return !endedBefore && append.sentNanos() <= untilNanos;
     }
 
+    boolean covers(Draw draw) {
+        return draw.endedNanos() >= fromNanos && draw.sentNanos() <= untilNanos;
+    }
+
     String line() {
         return "waiver " + fromNanos + " " + untilNanos + " " + forgotten;
     }

@@ -125,6 +125,19 @@ class CheckerTest {
     }
 
     @Test
+    void aNumberComesTwiceOnlyIfAnOperatorHasGivenItUp() {
+        history.add(new Draw("n1", 1, 10, 15));
+        history.add(new Draw("n1", 2, 20, 25));
+        history.add(new Draw("n2", 34, 40, 45));
+        assertThat(broken()).isEmpty();
+        history.add(new Draw("n2", 2, 50, 55));
+        history.add(new Waiver(26, 30, false));
+        assertThat(broken()).containsExactly(Rule.NUMBER_ONCE);
+        history.add(new Waiver(18, 30, false));
+        assertThat(broken()).isEmpty();
+    }
+
+    @Test
     void anAllowedLossExcusesNoSecondPrimary() {
         append(1, "n2", 2, 10, 15, ACKNOWLEDGED);
         append(2, "n1", 1, 20, 25, ACKNOWLEDGED);

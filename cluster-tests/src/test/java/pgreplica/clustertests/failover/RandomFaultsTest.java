@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P2;
+import static pgreplica.clustertests.support.Guarantee.P20;
+import static pgreplica.clustertests.support.Guarantee.P21;
 import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.clustertests.support.Guarantee.P4;
 import static pgreplica.clustertests.support.Guarantee.P5;
@@ -44,7 +46,7 @@ class RandomFaultsTest {
 
     @Test
     @Tag("quorum")
-    @Guards({P2, P3, P5, P7, P11})
+    @Guards({P2, P3, P5, P7, P11, P20, P21})
     @Tag("long")
     void inQuorumModeNothingAcknowledgedIsLost(@TempDir Path directory) throws IOException {
         run(3, "quorum", Duration.ofSeconds(100), directory);
@@ -52,7 +54,7 @@ class RandomFaultsTest {
 
     @Test
     @Tag("quorum")
-    @Guards({P2, P3, P5, P7, P11})
+    @Guards({P2, P3, P5, P7, P11, P20, P21})
     @Tag("long")
     void inQuorumModeOnFiveNodesNothingAcknowledgedIsLost(@TempDir Path directory) throws IOException {
         run(5, "quorum", Duration.ofSeconds(50), directory);

@@ -12,6 +12,7 @@ import java.util.concurrent.atomic.AtomicIntegerArray;
 
 import pgreplica.checker.Answer;
 import pgreplica.checker.Append;
+import pgreplica.checker.Draw;
 import pgreplica.checker.History;
 import pgreplica.checker.Read;
 import pgreplica.harness.Node;
@@ -67,6 +68,16 @@ final class Board {
     void note(Read read) {
         history.add(read);
         count(read.ofPrimary() ? "reads of the primary" : "reads of a standby or a fenced server");
+    }
+
+    void noteOutside(Read read) {
+        history.add(read);
+        count("reads outside, by the " + read.reader().replace('_', ' '));
+    }
+
+    void note(Draw draw) {
+        history.add(draw);
+        count("numbers of a sequence");
     }
 
     void note(Answer answer) {

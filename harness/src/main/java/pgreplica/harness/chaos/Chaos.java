@@ -55,6 +55,8 @@ public final class Chaos implements AutoCloseable {
     private final Disturber disturber;
     private final Asker asker;
     private final Operator operator;
+    /** Empty with sync_mode = off, which promises nothing to readers outside the cluster. */
+    private final Optional<OutsideStandby> outside;
     private final Random random;
     private final Deck jobs;
     private final List<Thread> clients = new ArrayList<>();
@@ -69,20 +71,22 @@ public final class Chaos implements AutoCloseable {
         this.jobs = new Deck(new Random(options.seed() + 3));
         var builder = Cluster.of(options.nodes()).layout(options.layout()).version(options.version())
                 .syncMode(options.syncMode())
-                .set("max_prepared_transactions", "64").set("max_connections", "200")
+                .set("max_prepared_transactions", "64").set("max_connections", "200").set("wal_level", "logical")
                 .ownDisks(Fault.wantsPowerLoss(options.only()) && LoopDisk.isAvailable());
         this.cluster = (options.namespaces() ? builder.namespaces() : builder).start();
         this.board = new Board(cluster.nodes(), history, STYLES.size());
         this.disturber = new Disturber(board, options.seed() + 1);
         this.asker = new Asker(board);
         this.operator = new Operator(cluster, history, board, options);
+        this.outside = mayLose() ? Optional.empty() : Optional.of(new OutsideStandby(board, options.version()));
     }
 
     /** Runs to the end or to the first thing that is wrong; then everything needed to look into it is kept. */
     public static ChaosReport run(Options options) throws IOException {
         try (var chaos = new Chaos(options)) {
             try {
-                chaos.cluster.awaitPrimary().sql(Blueprint.APPLICATION, "create extension pg_replica; " + Lists.TABLE);
+                chaos.cluster.awaitPrimary().sql(Blueprint.APPLICATION,
+                        "create extension pg_replica; " + Lists.TABLE + "; " + Drawer.SEQUENCE);
                 Calls.requireEveryFunction(chaos.cluster.awaitPrimary());
                 chaos.operator.awaitSound();
                 chaos.startClients();
@@ -107,6 +111,12 @@ public final class Chaos implements AutoCloseable {
         start("reader stays", new Reader(board, "stays", true));
         start("reader comes", new Reader(board, "comes", false));
         for (var node : board.nodes()) start("reader of " + node, new StandbyReader(board, node));
+        outside.ifPresent(standby -> {
+            standby.copy(cluster.awaitPrimary());
+            start("reader of the external standby", standby);
+            for (var node : board.nodes()) start("logical reader of " + node, new Decoder(board, node));
+            for (var node : board.nodes()) start("numbers of " + node, new Drawer(board, node));
+        });
         start("asker", asker);
         start("disturber", disturber);
         awaitAppendAfter(System.nanoTime());
@@ -159,6 +169,7 @@ public final class Chaos implements AutoCloseable {
 
         var now = cluster.awaitPrimary();
         job.ifPresent(ended -> ended.checkOn(now));
+        outside.ifPresent(standby -> standby.awaitFollowing(now, fault.kind().isMistake()));
         var appends = history.judged().appends();
         var since = appends.subList(from, appends.size());
         requireCandidates(since);
@@ -245,6 +256,7 @@ public final class Chaos implements AutoCloseable {
 
     private void keepLogs() throws IOException {
         for (var node : cluster.voters()) Files.writeString(options.keep().resolve(node.name() + ".log"), node.log());
+        if (outside.isPresent()) Files.writeString(options.keep().resolve("outside.log"), outside.get().log());
     }
 
     /** Checks once more what an earlier run in quorum mode left in a directory. */
@@ -265,6 +277,7 @@ public final class Chaos implements AutoCloseable {
     @Override
     public void close() throws IOException {
         stopClients();
+        outside.ifPresent(OutsideStandby::close);
         cluster.close();
         history.close();
     }
