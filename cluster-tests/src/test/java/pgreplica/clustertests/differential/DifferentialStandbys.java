@@ -76,7 +76,7 @@ class DifferentialStandbys {
             var primary = side.primary();
             var standby = side.standby();
             var slow = side.cluster().others(primary).getFirst();
-            primary.sql("create table orders (i int)");
+            primary.sql("create table orders (i int); create sequence numbers");
             primary.sql("alter system set " + (side.isPlain() ? "synchronous_standby_names = 'ANY 2 (*)'"
                     : "pg_replica.sync_standbys = 2"));
             primary.sql("select pg_reload_conf()");
@@ -88,8 +88,23 @@ class DifferentialStandbys {
             boolean shown = Await.comesTrue(Await.scaled(Duration.ofSeconds(5)),
                     () -> standby.sql("select count(*) from orders").single().equals("1"));
             side.note("a commit that one of two standbys has, on that standby", shown ? "is shown" : "is hidden");
+            var end = primary.sql("select pg_current_wal_flush_lsn() - 1").single();
+            var reader = new FutureTask<>(() -> Exec.run(Side.client(primary, "pg_receivewal", "--no-loop", "--no-sync",
+                    "--endpos=" + end, "-D", side.directory("received").toString())));
+            var number = new FutureTask<>(() -> {
+                try (var session = Session.open(primary.superuser("postgres"), LIMIT)) {
+                    return session.query("begin; select nextval('numbers')", LIMIT);
+                }
+            });
+            Thread.startVirtualThread(reader);
+            Thread.startVirtualThread(number);
+            Await.comesTrue(Duration.ofSeconds(4), () -> reader.isDone() && number.isDone());
+            side.note("that commit, for pg_receivewal", reader.isDone() ? "is sent" : "waits");
+            side.note("nextval() meanwhile", number.isDone() ? "returns" : "waits");
             slow.thaw();
             commit.get();
+            reader.get();
+            number.get();
         }).isAsThePageSays();
     }
 
