@@ -24,6 +24,7 @@
 #include "fence/confirmed.h"
 #include "fence/fence.h"
 #include "fence/sync_readers.h"
+#include "receiver/failover_slots.h"
 #include "remote/other_cluster.h"
 #include "restart/restart.h"
 
@@ -44,7 +45,7 @@ static bool feeds_other_site = false;
 static bool
 may_leave(XLogRecPtr end)
 {
-	return pgr_confirmed_includes(end) || (backup != NULL && backup->pid == backup_pid) ||
+	return (pgr_confirmed_includes(end) && !pgr_failover_slots_hold(end)) || (backup != NULL && backup->pid == backup_pid) ||
 		   (feeds_other_site && pg_atomic_read_u32(&pgr_confirmed->for_own_wal) != 0);
 }
 
@@ -188,7 +189,7 @@ decode(LogicalDecodingContext *decoding, XLogRecordBuffer *buffer)
 {
 	RmgrId kind = XLogRecGetRmid(buffer->record);
 
-	if (!pgr_confirmed_includes(buffer->endptr) && !(decoding->fast_forward && RecoveryInProgress()))
+	if (!may_leave(buffer->endptr) && !(decoding->fast_forward && RecoveryInProgress()))
 		hold(buffer->endptr, 0);
 	if (next_decode[kind] != NULL)
 		next_decode[kind](decoding, buffer);

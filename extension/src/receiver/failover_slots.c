@@ -6,31 +6,24 @@
  * it is told which node that is.  On the primary, decoding waits until no
  * failover can lose what it hands out: a subscriber that got a change which
  * the next primary lacks skips, without a word, what that one writes in its
- * place.  Postgres waits for all slots in synchronized_standby_slots, and a
- * standby that is down would stop it.  So there is one slot, which stands for
- * any majority of the nodes (decision 0023).
+ * place.  In a synchronous mode all decoding waits for the quorum (fence/outsiders.c).
+ * These slots wait for a majority of the nodes in every mode (decision 0023).
  */
 #include "postgres.h"
 #include "base/compat.h"
 
-#include <signal.h>
-
 #include "access/xlog.h"
-#include "access/xlogrecovery.h"
 #include "miscadmin.h"
-#include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
 #include "replication/slot.h"
 #include "replication/walreceiver.h"
 #include "replication/walsender_private.h"
-#include "storage/condition_variable.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
 #include "utils/guc.h"
 
 #include "assistant/assistant.h"
 #include "assistant/logical_slots.h"
-#include "base/process.h"
 #include "remote/conninfo.h"
 #include "remote/other_cluster.h"
 #include "receiver/failover_slots.h"
@@ -57,11 +50,6 @@ pgr_failover_slots_count(void)
 
 #if PG_VERSION_NUM >= 170000
 
-/* Between two looks: while decoding waits for standbys, for WAL, and when nobody decodes. */
-#define TURN_BEHIND_MS 10
-#define TURN_MS 50
-#define TURN_UNUSED_MS 250
-
 #define SYNC_SETTING "sync_replication_slots"
 
 /* In shared memory, which is cleared before a primary can become a standby. */
@@ -86,7 +74,6 @@ pgr_failover_slots_init(void)
 	required_wal = pgr_shared_part(sizeof(*required_wal));
 	if (!pgr_settings_allow_failover_slots())
 		return;
-	pgr_process_register_worker("pg_replica failover slots", "pgr_failover_slots_main", 1);
 	feedback_is_asked_for = hot_standby_feedback;
 	PgrSettingAs(bool, pgr_find_setting("hot_standby_feedback"))->variable = &feedback_is_asked_for;
 	hot_standby_feedback = true;
@@ -174,72 +161,20 @@ has_failover_slot(void)
 	return false;
 }
 
-/* Returns when to look again, in milliseconds. */
-static long
-advance(void)
+/* The required WAL is renewed only for slots that are finished, so the making of a slot must not wait for it. */
+bool
+pgr_failover_slots_hold(XLogRecPtr end)
 {
-	XLogRecPtr confirmed = confirmed_by_majority();
-	XLogRecPtr required = pg_atomic_read_u64(required_wal);
+	static XLogRecPtr confirmed = InvalidXLogRecPtr;
+	XLogRecPtr required;
 
-	confirmed = Max(confirmed, required);
-	if (confirmed > MyReplicationSlot->data.restart_lsn)
-	{
-		SpinLockAcquire(&MyReplicationSlot->mutex);
-		MyReplicationSlot->data.restart_lsn = confirmed;
-		SpinLockRelease(&MyReplicationSlot->mutex);
-		ReplicationSlotsComputeRequiredLSN();
-		ConditionVariableBroadcast(&WalSndCtl->wal_confirm_rcv_cv);
-	}
-	if (!has_failover_slot())
-		return TURN_UNUSED_MS;
-	return confirmed < GetFlushRecPtr(NULL) ? TURN_BEHIND_MS : TURN_MS;
-}
-
-/*
- * On standbys as well, where it keeps no WAL: Postgres up to 17.6 and 18.0
- * lets no process read synchronized_standby_slots that names a slot which
- * is not there, and each parallel worker reads it.
- *
- * Temporary: it is of no use to another start, and held, or Postgres
- * complains that nobody serves it.  False before replay has begun: until
- * then the startup process removes what it finds of former slots.
- */
-static bool
-hold_slot(void)
-{
-	if (MyReplicationSlot != NULL)
-		return true;
-	if (RecoveryInProgress() && XLogRecPtrIsInvalid(GetXLogReplayRecPtr(NULL)))
+	if (end <= confirmed || MyReplicationSlot == NULL || !MyReplicationSlot->data.failover ||
+		MyReplicationSlot->data.persistency != RS_PERSISTENT || RecoveryInProgress())
 		return false;
-	ReplicationSlotCreate(PGR_CONFIRMED_SLOT, false, RS_TEMPORARY, false, false, false);
-	return true;
-}
-
-/* Returns when to look again, in milliseconds. */
-static long
-look(void)
-{
-	if (!hold_slot())
-		return TURN_BEHIND_MS;
-	return RecoveryInProgress() ? TURN_UNUSED_MS : advance();
-}
-
-void
-pgr_failover_slots_main(Datum argument)
-{
-	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
-	BackgroundWorkerUnblockSignals();
-	while (!ShutdownRequestPending)
-	{
-		long pause = look();
-
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, pause, PG_WAIT_EXTENSION);
-		ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
-	}
-
-	/* 0 would mean: never start it again. */
-	proc_exit(1);
+	confirmed = confirmed_by_majority();
+	required = pg_atomic_read_u64(required_wal);
+	confirmed = Max(confirmed, required);
+	return end > confirmed;
 }
 
 /* ---- a standby's slot sync worker ----------------------------------- */
@@ -398,6 +333,12 @@ pgr_slotsync_connected(void)
 void
 pgr_failover_slots_allow(XLogRecPtr end)
 {
+}
+
+bool
+pgr_failover_slots_hold(XLogRecPtr end)
+{
+	return false;
 }
 
 void

@@ -7,12 +7,14 @@
 
 #include "access/xlogdefs.h"
 
-/* In _PG_init: registers the worker where they are possible. */
+/* In _PG_init. */
 extern void pgr_failover_slots_init(void);
 
 /* For the node worker of a primary: no node that lacks the WAL up to "end" is promoted. */
 extern void pgr_failover_slots_allow(XLogRecPtr end);
-extern PGDLLEXPORT void pgr_failover_slots_main(Datum argument);
+
+/* Whether this process decodes for such a slot, and must not pass the WAL up to "end" yet. */
+extern bool pgr_failover_slots_hold(XLogRecPtr end);
 
 /* The failover slots of this server that are usable; on a standby, the copies.  Does not wait for a lock. */
 extern int pgr_failover_slots_count(void);

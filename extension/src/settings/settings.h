@@ -18,9 +18,6 @@
 /* What the slots of the nodes begin with; the node's name follows. */
 #define PGR_SLOT_PREFIX "pg_replica_"
 
-/* Not the name of a node's slot, whatever the node is called. */
-#define PGR_CONFIRMED_SLOT "pgreplica_confirmed"
-
 typedef struct PgrNode
 {
 	char name[PGR_NAME_SIZE];

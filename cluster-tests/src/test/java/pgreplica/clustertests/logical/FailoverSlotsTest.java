@@ -48,7 +48,6 @@ class FailoverSlotsTest {
             for (int round = 0; round < 2; round++) {
                 var former = cluster.awaitPrimary();
                 awaitCopied(cluster);
-                cluster.nodes().forEach(FailoverSlotsTest::queriesInParallel);
                 writer.awaitRows(50);
                 if (round == 0) former.kill();
                 else former.stop();
@@ -341,13 +340,6 @@ class FailoverSlotsTest {
                         + "' and synced and not temporary").single().equals("1");
             }, () -> primary.describe() + standby.describe());
         }
-    }
-
-    /** Which 17.6 and 18.0 refuse where a slot is missing that is waited for, also on standbys, which wait for none. */
-    private static void queriesInParallel(Node node) {
-        assertThat(node.sql("select count(*) from pg_replication_slots where active and slot_name = "
-                + "current_setting('synchronized_standby_slots')").single()).as("the slot on " + node).isEqualTo("1");
-        node.sql("set debug_parallel_query = on; select count(*) from pg_class");
     }
 
     private static void insert(Node primary, int id) {

@@ -63,7 +63,6 @@ class ReferenceTest {
             for (var name : List.of("max_wal_senders", "max_replication_slots", "max_worker_processes")) {
                 int added = Integer.parseInt(found("(?m)^\\|[^|]*`" + name + "`[^|]*\\| your value plus (\\d+)", page)
                         .getFirst());
-                if (name.equals("max_worker_processes") && node.version().compareTo("19") >= 0) added++;
                 assertThat(node.sql("select setting::int - coalesce((select f.setting from pg_file_settings f "
                         + "where f.name = s.name order by seqno desc limit 1), boot_val)::int "
                         + "from pg_settings s where name = '" + name + "'").single()).as(name)
