@@ -95,7 +95,8 @@ pgr_logical_slots_here(PgrSlotFate fate)
 		if (its != PGR_SLOT_ANY && fate == PGR_SLOT_ANY)
 			appendStringInfo(&list, "%c%s ", its, NameStr(slot->data.name));
 		else if (its != PGR_SLOT_ANY && its == fate &&
-				 !(RecoveryInProgress() && its == PGR_SLOT_LEFT_BEHIND && was_heard(its, NameStr(slot->data.name), true)))
+				 !(RecoveryInProgress() && its == PGR_SLOT_LEFT_BEHIND &&
+				   was_heard(its, NameStr(slot->data.name), true)))
 			appendStringInfo(&list, "%s%s", list.len > 0 ? ", " : "", NameStr(slot->data.name));
 	}
 	return list.data;

@@ -125,9 +125,10 @@ pgr_confirmed_includes(XLogRecPtr end)
 void
 pgr_confirmed_give_up(void)
 {
-	ereport(ERROR, (errcode(ERRCODE_CANNOT_CONNECT_NOW),
-					errmsg("cannot hand out what a failover may discard: the cluster has not confirmed this node's WAL"),
-					errhint("Try again; pg_replica.members() says which node is the primary, and what it waits for.")));
+	ereport(ERROR,
+			(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+			 errmsg("cannot hand out what a failover may discard: the cluster has not confirmed this node's WAL"),
+			 errhint("Try again; pg_replica.members() says which node is the primary, and what it waits for.")));
 }
 
 /* Nobody wakes this process, which would cost each commit something.  Its latch stays as it is. */

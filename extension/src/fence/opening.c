@@ -87,7 +87,8 @@ pgr_opening_await_slots(void)
 	int64 until = pgr_now_ms() + READERS_WAIT_MS;
 
 	/* A copy of a node has no assistant. */
-	while (!*(RecoveryInProgress() ? pgr_standby_slots_are_settled : pgr_slots_are_settled) && pgr_config.original == NULL)
+	while (!*(RecoveryInProgress() ? pgr_standby_slots_are_settled : pgr_slots_are_settled) &&
+		   pgr_config.original == NULL)
 	{
 		if (pgr_now_ms() > until)
 			ereport(ERROR, (errcode(ERRCODE_CANNOT_CONNECT_NOW),

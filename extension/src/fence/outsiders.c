@@ -45,7 +45,8 @@ static bool feeds_other_site = false;
 static bool
 may_leave(XLogRecPtr end)
 {
-	return (pgr_confirmed_includes(end) && !pgr_failover_slots_hold(end)) || (backup != NULL && backup->pid == backup_pid) ||
+	return (pgr_confirmed_includes(end) && !pgr_failover_slots_hold(end)) ||
+		   (backup != NULL && backup->pid == backup_pid) ||
 		   (feeds_other_site && pg_atomic_read_u32(&pgr_confirmed->for_own_wal) != 0);
 }
 

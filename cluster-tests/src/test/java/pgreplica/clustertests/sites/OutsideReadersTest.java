@@ -185,7 +185,8 @@ class OutsideReadersTest {
             standby.wipeData();
             standby.start();
             cluster.awaitWhole();
-            assertThatThrownBy(() -> standby.sql("app", CREATE.formatted("cdc"))).hasMessageContaining("already exists");
+            assertThatThrownBy(() -> standby.sql("app", CREATE.formatted("cdc")))
+                    .hasMessageContaining("already exists");
             standby.restart();
             cluster.awaitWhole();
             try (var changes = Reader.ofChanges(cluster, standby)) {

@@ -17,6 +17,7 @@ import pgreplica.harness.bench.HandoverBench;
 import pgreplica.harness.bench.LargeBench;
 import pgreplica.harness.bench.OverheadBench;
 import pgreplica.harness.bench.PauseBench;
+import pgreplica.harness.bench.ReadersBench;
 import pgreplica.harness.bench.RejoinBench;
 import pgreplica.harness.bench.Report;
 import pgreplica.harness.bench.SiteBench;
@@ -34,7 +35,8 @@ import picocli.CommandLine.Spec;
 @Command(name = "bench", mixinStandardHelpOptions = true, description = "Measure.",
         subcommands = {BenchCommand.Failover.class, BenchCommand.Rejoin.class, BenchCommand.Footprint.class,
                 BenchCommand.Overhead.class, BenchCommand.Handover.class, BenchCommand.Pause.class,
-                BenchCommand.Commit.class, BenchCommand.Token.class, BenchCommand.Stalls.class,
+                BenchCommand.Commit.class, BenchCommand.Token.class, BenchCommand.Readers.class,
+                BenchCommand.Stalls.class,
                 BenchCommand.Large.class, BenchCommand.Busy.class, BenchCommand.Calls.class})
 public final class BenchCommand {
 
@@ -356,6 +358,19 @@ public final class BenchCommand {
         @Override
         Report measure() {
             return TokenBench.run(starts, pairs, syncMode, control, version);
+        }
+    }
+
+    @Command(name = "readers", mixinStandardHelpOptions = true,
+            description = "What it costs that logical readers and nextval() wait for standbys.")
+    static final class Readers extends Comparison {
+        @Option(names = "--beside", required = true, paramLabel = "BUILD",
+                description = "the folder build of another release")
+        private Path beside;
+
+        @Override
+        Report measure() {
+            return ReadersBench.run(starts, pairs, beside, control, version);
         }
     }
 
