@@ -39,6 +39,7 @@
 
 static ClientAuthentication_hook_type previous_authentication = NULL;
 void (*pgr_admission_of_logical_reader)(void) = NULL;
+void (*pgr_admission_of_outsider)(const char *name) = NULL;
 
 /*
  * For the node worker: from now on only these names.
@@ -267,7 +268,7 @@ authentication(Port *port, int status)
 	if (physical && is_of_a_receiver(name))
 		pgr_marks_begin();
 	if (physical && !ours)
-		pgr_outsiders_begin(name);
+		pgr_admission_of_outsider(name);
 	if (am_walsender)
 		pgr_sync_enter(name);
 	else

@@ -3,7 +3,7 @@
  *		How far a standby may show commits: those that no failover discards (promise P19, decision 56).
  *
  * The primary says it (marks.c), the WAL receiver notes it (receiver/hold.c), and readers wait for it (reads.c).
- * Readers of WAL (outsiders.c) and queries of sequences (sequences.c) wait for the same, also on the primary.
+ * Readers of WAL (sender/outsiders.c) and queries of sequences (sequences.c) wait for the same, also on the primary.
  */
 #include "postgres.h"
 

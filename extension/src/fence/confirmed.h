@@ -55,9 +55,8 @@ extern XLogRecPtr pgr_confirmed_own_flush(TimeLineID *timeline);
 extern void pgr_confirmed_pause(int64 since_ms);
 extern void pgr_confirmed_give_up(void);
 
-/* fence/outsiders.c: when all libraries are loaded, and at the login of any other physical reader than a node. */
-extern void pgr_outsiders_init(void);
-extern void pgr_outsiders_begin(const char *name);
+/* fence/admission.c runs this at the login of any other physical reader than a node.  It must be set before. */
+extern void (*pgr_admission_of_outsider)(const char *name);
 
 /* fence/marks.c, at the login of a node's WAL receiver. */
 extern void pgr_marks_begin(void);

@@ -6,7 +6,7 @@
  * it is told which node that is.  On the primary, decoding waits until no
  * failover can lose what it hands out: a subscriber that got a change which
  * the next primary lacks skips, without a word, what that one writes in its
- * place.  In a synchronous mode all decoding waits for the quorum (fence/outsiders.c).
+ * place.  In a synchronous mode all decoding waits for the quorum (sender/outsiders.c).
  * These slots wait for a majority of the nodes in every mode (decision 0023).
  */
 #include "postgres.h"

@@ -25,7 +25,9 @@ public final class OtherSite {
             return Optional.of("neither cluster has a primary; the other one " + turn.other.cluster().words());
         if (!Stages.mayBegin(turn)) return Optional.of(turn.self() + " shuts down");
         // A WAL sender that has waited for a confirmation since its start has no position yet.
-        if (turn.observed.receivers().stream().noneMatch(receiver -> Names.isOfFollower(receiver.applicationName()))) {
+        boolean streams = false;
+        for (var receiver : turn.observed.receivers()) streams |= Names.isOfFollower(receiver.applicationName());
+        if (!streams) {
             return Optional.of(
                     "no server of the other cluster receives WAL from here, and it " + turn.other.cluster().words());
         }

@@ -1,5 +1,5 @@
 /*
- * fence/outsiders.c
+ * sender/outsiders.c
  *		A reader outside the cluster gets no WAL, and no change, that a failover can discard (decision 58).
  *
  * A physical WAL sender waits before each message.  Logical decoding waits before each record, in whichever process it
@@ -27,6 +27,7 @@
 #include "receiver/failover_slots.h"
 #include "remote/other_cluster.h"
 #include "restart/restart.h"
+#include "sender/outsiders.h"
 
 /* A message of WAL begins with 'w', its position, the end of the server's WAL and the time. */
 #define WAL_HEADER_SIZE (1 + 8 + 8 + 8)
@@ -161,8 +162,8 @@ putmessage_noblock(char type, const char *message, size_t length)
 }
 
 /* A backup opens its stream of WAL after it has begun, under the same name, and keeps its first connection. */
-void
-pgr_outsiders_begin(const char *name)
+static void
+admit(const char *name)
 {
 	static PQcommMethods holding;
 
@@ -201,6 +202,7 @@ decode(LogicalDecodingContext *decoding, XLogRecordBuffer *buffer)
 void
 pgr_outsiders_init(void)
 {
+	pgr_admission_of_outsider = admit;
 	for (int kind = 0; kind <= RM_MAX_ID; kind++)
 	{
 		if (!RmgrIdExists(kind) || RmgrTable[kind].rm_decode == decode)
