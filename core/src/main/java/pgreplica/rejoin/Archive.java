@@ -1,11 +1,15 @@
 package pgreplica.rejoin;
 
+import java.util.ArrayList;
+import java.util.List;
+import java.util.TreeSet;
 import pgreplica.base.Lsn;
 
 /** Sees to it that the archive gets each WAL segment once, whatever a rewind or clone does to pg_wal. */
 record Archive(Job job) {
     private static final long KEPT_BYTES = 1024 * 1024 * 1024;
     private static final String READY = ".ready";
+    private static final String INHERITED = ".inherited";
 
     /**
      * How many bytes of WAL a directory in the state directory may hold, which has "used" of them (P10). Half of the
@@ -31,9 +35,11 @@ record Archive(Job job) {
         long before = job.disk.bytes(Call.TREE_SIZE, backlog());
         long room = room(job.disk, backlog(), before);
         long kept = 0;
-        int leftOut = 0;
-        for (var status : job.disk.ifAny(Call.LIST, statusIn(data))) {
-            var name = status.endsWith(READY) ? status.substring(0, status.length() - READY.length()) : "";
+        var leftOut = new ArrayList<String>();
+        var statuses = new TreeSet<String>();
+        for (var status : job.disk.ifAny(Call.LIST, statusIn(data))) statuses.add(status);
+        for (var status : statuses) {
+            var name = waitingFile(status);
             var copy = backlog() + "/" + name;
             // The new primary archives the segment of the fork. An earlier attempt may have made the copy.
             if (!Layout.isSegment(name) || Layout.segmentNumber(name, segmentSize) >= Layout.segmentAt(end, segmentSize)
@@ -43,15 +49,47 @@ record Archive(Job job) {
             if (before + kept + segmentSize <= room && copyWhole(data + "/" + Layout.WAL + "/" + name, copy)) {
                 kept += segmentSize;
             } else {
-                leftOut++;
+                leftOut.add(status);
             }
         }
         job.disk.tried(Call.SYNC, backlog());
-        if (kept == 0 && leftOut == 0) return;
+        if (kept == 0 && leftOut.isEmpty()) return;
+        int lost = leftOut.isEmpty() ? 0 : archiveNow(data, leftOut, segmentSize);
         job.log("pg_replica kept " + kept + " bytes of WAL in \"" + backlog() + "\", which this node had not archived",
-                leftOut == 0 ? ""
-                        : leftOut + " segments more could not be copied, or are more than " + room
-                                + " bytes. They are missing in the archive.");
+                lost == 0 ? ""
+                        : lost + " segments more could be neither copied nor archived. They may be missing in the "
+                                + "archive, which check() on the primary then reports.");
+    }
+
+    /** The file that waits by this status file, or an empty name. */
+    private static String waitingFile(String status) {
+        boolean waits = status.endsWith(READY) || status.endsWith(INHERITED);
+        return waits ? status.substring(0, status.lastIndexOf('.')) : "";
+    }
+
+    /** Archives the segments that the source lacks, and so cannot archive. Returns how many of those are left. */
+    private int archiveNow(String data, List<String> statuses, long segmentSize) {
+        var command = job.setting("archive_command");
+        var oldest = oldestOfSource();
+        int left = 0;
+        for (var status : statuses) {
+            var name = waitingFile(status);
+            if (!oldest.isEmpty() && Layout.withoutTimeline(name).compareTo(oldest) >= 0) continue;
+            // In its asynchronous mode pgBackRest would go on with other files after the command has ended.
+            boolean isArchived = left == 0 && !command.isEmpty() && Program.forSegment(job,
+                    "export PGBACKREST_ARCHIVE_ASYNC=n; " + command, data, Layout.WAL, name, segmentSize).run();
+            if (isArchived) mark(Call.RENAME, statusIn(data) + "/" + status, statusIn(data) + "/" + name + ".done");
+            else left++;
+        }
+        return left;
+    }
+
+    private String oldestOfSource() {
+        try {
+            return MissingWal.askOf(new Source(job, job.source)).oldest();
+        } catch (Failed failed) {
+            return "";
+        }
     }
 
     /** The copy gets its name when it is whole, so that no half of a segment is archived. */
@@ -89,7 +127,7 @@ record Archive(Job job) {
                 : Long.MAX_VALUE;
         var status = statusIn(data) + "/";
         for (var name : job.disk.ifAny(Call.LIST, status)) {
-            if (name.endsWith(READY)) mark(Call.RENAME, status + name, status + name.replace(READY, ".done"));
+            if (!waitingFile(name).isEmpty()) mark(Call.RENAME, status + name, status + waitingFile(name) + ".done");
         }
         for (var name : job.disk.ifAny(Call.LIST, data + "/" + Layout.WAL)) {
             if (Layout.isSegment(name) && Layout.segmentNumber(name, control.segmentSize()) < end) {

@@ -13,8 +13,6 @@ import pgreplica.base.Lsn;
 record MissingWal(String systemIdentifier, List<Branch> history, String oldest) {
     /** At most, of the record. */
     private static final int CHECKPOINT_SIZE = 256;
-    /** The time for a restore_command: this long for each 16 MB of a segment, and for a smaller one. */
-    private static final long FETCH_SECONDS = 60;
 
     /** A timeline of the primary's history, and where the next one left it. The last one is never left. */
     record Branch(long timeline, Lsn end) {}
@@ -76,14 +74,7 @@ record MissingWal(String systemIdentifier, List<Branch> history, String oldest) 
      */
     static boolean fetch(Job job, String command, String data, String directory, String name, long segmentSize) {
         var path = directory + "/" + name;
-        var filled = new StringBuilder(data.equals(".") ? "" : "cd ./" + data + " || exit; ");
-        for (int i = 0; i < command.length(); i++) {
-            boolean isPlaceholder = command.charAt(i) == '%' && Scan.span(command, i + 1, "%pfr") > i + 1;
-            char letter = command.charAt(isPlaceholder ? ++i : i);
-            if (!isPlaceholder || letter == '%') filled.append(letter);
-            else filled.append(letter == 'p' ? path : name);
-        }
-        var shell = Program.shell(job, filled.toString()).within(FETCH_SECONDS * Math.max(1, segmentSize >> 24));
+        var shell = Program.forSegment(job, command, data, directory, name, segmentSize);
         if (shell.quietly().run() && job.disk.size(data + "/" + path) == segmentSize) return true;
         if (!shell.lastLine.isEmpty()) job.log("pg_replica: restore_command for " + name + ": " + shell.lastLine);
         job.disk.tried(Call.UNLINK, data + "/" + path);

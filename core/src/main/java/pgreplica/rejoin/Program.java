@@ -32,6 +32,18 @@ final class Program {
         return new Program(job, "/bin/sh", List.of("-c", command));
     }
 
+    /** An archive_command or restore_command, in the directory "data". It gets a minute for each 16 MB, or for less. */
+    static Program forSegment(Job job, String command, String data, String directory, String name, long segmentSize) {
+        var filled = new StringBuilder(data.equals(".") ? "" : "cd ./" + data + " || exit; ");
+        for (int i = 0; i < command.length(); i++) {
+            boolean isPlaceholder = command.charAt(i) == '%' && Scan.span(command, i + 1, "%pfr") > i + 1;
+            char letter = command.charAt(isPlaceholder ? ++i : i);
+            if (!isPlaceholder || letter == '%') filled.append(letter);
+            else filled.append(letter == 'p' ? directory + "/" + name : name);
+        }
+        return shell(job, filled.toString()).within(60 * Math.max(1, segmentSize >> 24));
+    }
+
     /** Without a time limit, a program is ended only when it does nothing for long. */
     Program within(long seconds) {
         limitSeconds = seconds;

@@ -39,6 +39,21 @@ class RewindTest {
     }
 
     @Test
+    void aBacklogWithoutRoomIsArchivedFirstAsFarAsTheSourceLacksIt() throws IOException {
+        for (int i = 1; i <= 4; i++) node.disk.put("pg_wal/archive_status/00000001000000000000000" + i + ".ready", "");
+        node.disk.freeBytes = 0;
+        node.settings.put("archive_command", "put %p %f");
+        node.answers.put("IDENTIFY_SYSTEM", List.of("7", "1"));
+        node.answers.put("min(substr(name", List.of("0000000000000004"));
+        node.programs.put("/bin/sh", arguments -> !arguments.get(1).endsWith("2"));
+        new Archive(new Job(node)).keepUnarchived(".", new Lsn(5 * 4096), 4096);
+        assertThat(node.ran).hasSize(2);
+        assertThat(node.ran.getFirst()).endsWith("put pg_wal/" + COMMON + " " + COMMON);
+        assertThat(node.read("pg_wal/archive_status/" + COMMON + ".done")).isEmpty();
+        assertThat(node.log).anyMatch(line -> line.contains("2 segments more could be neither copied nor archived"));
+    }
+
+    @Test
     void theHistoriesOfEarlierTimelinesAreNotCopied() throws IOException {
         for (var name : List.of("0000000A", "0000000B", "0000000C")) node.disk.put("pg_wal/" + name + ".history", "");
         new AbandonedWal(new Job(node)).keep(".", 11, new Lsn(7), new Lsn(8));
