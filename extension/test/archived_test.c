@@ -26,12 +26,6 @@
 int XLogArchiveMode = ARCHIVE_MODE_ON;
 int wal_segment_size = SEGMENT;
 
-Bitmapset *
-bms_add_member(Bitmapset *set, int member)
-{
-	return set;
-}
-
 /* The third timeline was left out, and so was the fourth. */
 int
 pgr_histories(const TimeLineID **number)

@@ -13,6 +13,7 @@
 #include "replication/slot.h"
 #include "storage/spin.h"
 
+#include "assistant/archive_frontier.h"
 #include "base/text.h"
 #include "runtime/shared_numbers.h"
 #include "settings/settings.h"
@@ -21,7 +22,6 @@
 
 #define PGR_SLOT_WISHES 32
 #define PGR_COPIED_SLOTS 20 /* slots that belong to no node; further ones get no copies */
-#define PGR_NO_FRONTIER 4	/* in the place of a word of archive_frontier.c: the primary has told none */
 #define PGR_TASK_DETAIL_SIZE 256
 #define PGR_LATER_FILE_SIZE (PGR_IDENTITY_MAX + 64) /* the floor: an identity, and a position in the WAL */
 
@@ -90,16 +90,15 @@ typedef struct PgrAssistantShared
 	PgrSlotNames copied;	/* as they are; the assistant alone writes them, and reads them without the lock */
 	char replay_needs[160]; /* which setting is too low for replay; empty: none is */
 	PgrWalQuestion wal_questions[PGR_WAL_QUESTIONS];
-	uint32 file_length; /* 0: nothing to store */
+	PgrArchiveLook archive_look;
+	PgrArchiveOrder archive_order;
+	bool has_archive_order; /* the assistant has not taken it yet */
+	uint32 file_length;		/* 0: nothing to store */
 	char file_name[PGR_NAME_SIZE];
 	uint8 file_content[PGR_LATER_FILE_SIZE];
 
 	/* not under the mutex */
-	pg_atomic_uint64 frontier_to_tell; /* the word of archive_frontier.c for the standbys; 0: there is none yet */
-	pg_atomic_uint64 frontier_heard;   /* the last such word of a primary */
-
 	pg_atomic_uint64 extensions_seen; /* the state of all databases when check/server_files.c last looked into them */
-	pg_atomic_uint32 doubtful_files;  /* inherited segments that the archive lacks, or may have only a part of */
 	pg_atomic_uint32 flush_asked;
 	pg_atomic_uint32 checkpoint_failed;	  /* set by the checkpointer, cleared by the assistant */
 	pg_atomic_uint32 followed;			  /* the timeline that the WAL receiver was last about to receive */

@@ -9,7 +9,6 @@
 
 #include "assistant/assistant.h"
 #include "base/process.h"
-#include "state/node_table.h"
 #include "state/shared_memory.h"
 #include "state/wake.h"
 
@@ -78,12 +77,6 @@ pgr_assistant_slots(const PgrSlotWish *wishes, int n, uint32 majority)
 void
 pgr_assistant_copy_slots(const PgrSlotWish *wishes, int n)
 {
-	/* The archive's frontier comes last, under the name of the primary's own slot. */
-	const char *last = n > 0 ? wishes[n - 1].name : "";
-	size_t prefix = strlen(PGR_SLOT_PREFIX);
-	bool has_frontier = strncmp(last, PGR_SLOT_PREFIX, prefix) == 0 && pgr_node_number(last + prefix) >= 0;
-
-	pg_atomic_write_u64(&pgr_assistant->frontier_heard, has_frontier ? wishes[--n].restart_lsn : PGR_NO_FRONTIER);
 	SpinLockAcquire(&pgr_assistant->mutex);
 	pgr_assistant->n_copies = Min(n, PGR_COPIED_SLOTS);
 	memcpy(pgr_assistant->copies, wishes, pgr_assistant->n_copies * sizeof(PgrSlotWish));

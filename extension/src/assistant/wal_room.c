@@ -195,8 +195,8 @@ tell_core(const PgrDiskSpace *disk)
 						.limit_is_set = limit_is_set()};
 
 	if (XLogArchivingActive())
-		look.archive = Max(bytes_from(pgr_archive_status_first(PGR_READY, NULL), end),
-						   bytes_from(pgr_archive_status_first(PGR_INHERITED, NULL), end));
+		look.archive = Max(bytes_from(pgr_archive_status_first(PGR_READY), end),
+						   bytes_from(pgr_archive_status_first(PGR_INHERITED), end));
 	look_at_slots(&look, end);
 	if (look.n_slots == 0 && look.archive < 2 * look.segment)
 	{

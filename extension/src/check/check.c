@@ -172,10 +172,11 @@ static void
 report_unarchived(PgrReport *to)
 {
 	int files = pgr_archive_backlog_count();
+	char missing[PGR_FINDING_SIZE];
 
 	pgr_check_judge(
 		to, "unarchived WAL", files == 0 ? "none" : psprintf("%d files", files), files == 0,
-		"a former primary had not archived it, and it is missing in the archive until archive_command takes it",
+		"a former primary had not archived it, and it takes room here until archive_command has archived it",
 		psprintf("See the server log. With archive_library: bring them into the archive from pg_wal and "
 				 "from \"%s\", and remove those there.",
 				 PGR_BACKLOG_DIRECTORY));
@@ -185,6 +186,12 @@ report_unarchived(PgrReport *to)
 						"from an older backup would end there without an error",
 						"Take a base backup from this primary. After a backup from a standby, remove \"" PGR_GAP_FILE
 						"\" here.");
+	pgr_finding_get(PGR_FINDING_ARCHIVE, missing, sizeof(missing));
+	if (missing[0] != '\0' && RecoveryInProgress())
+		pgr_check_report(to, "shared archive", missing, false,
+						 "restore_command does not find this file, which the primary has archived; if each host has "
+						 "its own archive, a restore ends without an error where the primary has changed",
+						 "Let all hosts archive to one place and restore from there, reload, and take a base backup.");
 }
 
 /* A check in another module: it gives the row's value and, if it is false, the problem. */

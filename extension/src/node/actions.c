@@ -254,6 +254,7 @@ promote(PgrLoop *loop, const PgrPromoteAction *action)
 		answer(loop, PGR_TASK_PROMOTE, false, "the server is shutting down");
 		return;
 	}
+	pgr_archiver_make_way();
 	pgr_other_follow(false);
 	pgr_recovery_allow_timeline(action->timeline);
 	pgr_loop_begin_storing(loop);
@@ -352,6 +353,9 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 			break;
 		case PGR_ACTION_NoteLogicalSlots:
 			note_logical_slots(&action->NoteLogicalSlots);
+			break;
+		case PGR_ACTION_TendArchive:
+			pgr_frontier_order(&action->TendArchive.order);
 			break;
 		case PGR_ACTION_CopySlots:
 			pgr_assistant_copy_slots(action->CopySlots.slots, action->CopySlots.count);

@@ -243,6 +243,31 @@ pgr_event_slots_seen(PgrWriter *to, const PgrSlotWish *slots, int n)
 }
 
 static inline void
+pgr_event_archive_seen(PgrWriter *to, int segment_size, bool always, const PgrArchiveLook *look)
+{
+	pgr_event_begin(to, 80);
+	pgr_put_i64(to, segment_size);
+	pgr_put_u8(to, always);
+	pgr_put_u32(to, look->primary);
+	pgr_put_u32(to, look->parent);
+	pgr_put_i64(to, (int64) look->fork);
+	pgr_put_u32(to, look->noted.timeline);
+	pgr_put_i64(to, (int64) look->noted.from);
+	pgr_put_i64(to, (int64) look->noted.to);
+	pgr_put_i64(to, (int64) look->noted.ahead);
+	pgr_put_i64(to, (int64) look->noted.backup);
+	pgr_put_u8(to, look->own);
+	pgr_put_u8(to, look->asks_for_backup);
+	pgr_put_i64(to, (int64) look->backup);
+	pgr_put_i64(to, (int64) look->waiting);
+	pgr_put_i64(to, (int64) look->held);
+	pgr_put_i64(to, look->archived);
+	pgr_put_str(to, look->failed);
+	pgr_put_i64(to, (int64) look->failed_segment);
+	pgr_put_u8(to, look->command_runs);
+}
+
+static inline void
 pgr_event_stream_failed(PgrWriter *to, const char *why)
 {
 	pgr_event_begin(to, 19);
@@ -461,6 +486,7 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 #define SLOTS(name) FIELD(PgrSlotWish name[PGR_SLOT_WISHES]; int count, to->count = take_slots(from, to->name))
 #define NODES(name) FIELD(PgrNode name[PGR_MAX_NODES]; int count, to->count = take_nodes(from, to->name))
 #define NAMES(name) FIELD(char name[PGR_NAMES_MAX][PGR_NAME_SIZE]; int count, to->count = take_names(from, to->name))
+#define ARCHIVE(name) FIELD(PgrArchiveOrder name, take_archive_order(from, &to->name))
 #define WORK U8(work, 0, PGR_WORK_CLONE)
 #define METHOD U8(method, 0, PGR_METHOD_ARCHIVE_FIRST)
 #define MODE U8(mode, PGR_RESTART_FAST, PGR_RESTART_IMMEDIATE)
@@ -511,6 +537,7 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(55, HoldLogins, )                                                                         \
 	ACTION(56, Vouch, BOOL(for_standbys) BOOL(for_own_wal) BOOL(has_primary) I64(confirmed))         \
 	ACTION(60, Notice, I64(request_id) TEXT(text))                                                   \
+	ACTION(80, TendArchive, ARCHIVE(order))                                                          \
 	ACTION(61, BypassMistakenFiles, )
 
 /* The row of Seal gives the tag PGR_ACTION_Seal, the type PgrSealAction and the member action->Seal. */

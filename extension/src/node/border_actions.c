@@ -98,6 +98,27 @@ take_within(PgrReader *from, uint8 least, uint8 most)
 	return value;
 }
 
+static void
+take_archive_order(PgrReader *from, PgrArchiveOrder *order)
+{
+	order->primary = pgr_take_u32(from);
+	order->note.timeline = pgr_take_u32(from);
+	order->note.from = pgr_take_i64(from);
+	order->note.to = pgr_take_i64(from);
+	order->note.ahead = pgr_take_i64(from);
+	order->note.backup = pgr_take_i64(from);
+	order->own = pgr_take_bool(from);
+	order->gap = pgr_take_bool(from);
+	order->archived_from = pgr_take_i64(from);
+	order->archived_to = pgr_take_i64(from);
+	order->keeps_from = pgr_take_i64(from);
+	order->archives_before = pgr_take_i64(from);
+	order->verdict = take_within(from, PGR_VERDICT_NONE, PGR_VERDICT_GIVE_UP);
+	pgr_take_str(from, order->file, sizeof(order->file));
+	order->sample_timeline = pgr_take_u32(from);
+	order->sample = pgr_take_i64(from);
+}
+
 #define FIELD(declaration, reading) reading;
 #define READ(number, name, fields)                                   \
 	case PGR_ACTION_##name:                                          \

@@ -431,6 +431,7 @@ turn(PgrLoop *loop)
 	pgr_loop_tell_failover_slots(loop);
 	tell_observation(loop, now);
 	pgr_loop_tell_slots(loop, now);
+	pgr_loop_tell_archive(loop);
 	pgr_loop_tell_shortages(loop);
 	tell_progress(loop, now);
 	tell_failed_attempt(loop);

@@ -105,6 +105,7 @@ extern void pgr_loop_tell_stream_failure(PgrLoop *loop);
 extern void pgr_loop_tell_problems(PgrLoop *loop);
 extern void pgr_loop_tell_zone(PgrLoop *loop);
 extern void pgr_loop_tell_failover_slots(PgrLoop *loop);
+extern void pgr_loop_tell_archive(PgrLoop *loop);
 extern void pgr_loop_tell_slots(PgrLoop *loop, int64 now);
 
 /* node/loop_prepare.c; false: loop->problem, or "goes_on" said no. */

@@ -211,34 +211,35 @@ pgr_loop_tell_handover(PgrLoop *loop)
 /*
  * Readers move these slots all the time, so their positions are told only now and then.  A standby that begins to
  * stream is told at once: after a rewind or clone it has no copies, and may be promoted in a moment.
- * The archive's frontier goes with them as soon as it moves, under the name of a node's slot, which nobody copies.
  */
 void
 pgr_loop_tell_slots(PgrLoop *loop, int64 now)
 {
-	static uint64 frontier_told = 0;
-	uint64 frontier = pg_atomic_read_u64(&pgr_assistant->frontier_to_tell);
-	PgrSlotWish slots[PGR_COPIED_SLOTS + 1];
+	PgrSlotWish slots[PGR_COPIED_SLOTS];
 	int n;
 
 	if (loop->broken || loop->seen.phase != PGR_POSTGRES_PRIMARY ||
-		(XLogArchiveMode == ARCHIVE_MODE_ON && frontier == 0) ||
-		(now < loop->slots_told_ms + SLOTS_EVERY_MS && frontier_told == frontier &&
-		 loop->n_slots_told == loop->seen.n_slots && loop->n_receivers_told == loop->seen.n_receivers))
+		(now < loop->slots_told_ms + SLOTS_EVERY_MS && loop->n_slots_told == loop->seen.n_slots &&
+		 loop->n_receivers_told == loop->seen.n_receivers))
 		return;
 	n = pgr_slots_to_copy(slots);
 	if (n < 0)
 		return;
-	if (frontier != 0)
-	{
-		slots[n] = (PgrSlotWish){.restart_lsn = frontier};
-		strlcpy(slots[n++].name, PGR_OWN_SLOT, PGR_NAME_SIZE);
-	}
-	frontier_told = frontier;
 	loop->slots_told_ms = now;
 	loop->n_slots_told = loop->seen.n_slots;
 	loop->n_receivers_told = loop->seen.n_receivers;
 	pgr_event_slots_seen(&loop->event, slots, n);
+	pgr_loop_step(loop);
+}
+
+void
+pgr_loop_tell_archive(PgrLoop *loop)
+{
+	PgrArchiveLook look;
+
+	if (loop->child || loop->broken || !pgr_frontier_look(&look, pgr_is_last_voter))
+		return;
+	pgr_event_archive_seen(&loop->event, wal_segment_size, XLogArchivingAlways(), &look);
 	pgr_loop_step(loop);
 }
 

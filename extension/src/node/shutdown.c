@@ -28,6 +28,7 @@
 #include "fence/sync_readers.h"
 #include "node/shutdown.h"
 #include "restart/restart.h"
+#include "state/wake.h"
 
 /* Writes pause while the checkpoint waits for a WAL sender, such as one whose subscriber confirms nothing. */
 #define SENDER_PATIENCE_MS 200
@@ -46,6 +47,7 @@ static struct
 	bool told;			/* the core knows whether the successor has the checkpoint */
 	int64 stopping_ms;	/* since when the checkpointer waits for the WAL senders */
 	int64 archiving_ms; /* when an archive command was last seen to run */
+	int last_turns;		/* of the voting loop, after the server has ended */
 } down;
 
 typedef struct Sender
@@ -227,10 +229,15 @@ pgr_shutdown_goes_on(void)
 		return false;
 	if (!down.over)
 		return true;
-	if (!pgr_restart_is_under_way() || pg_atomic_read_u32(&pgr_restart->has_ended) != 0)
-		return false;
-	hasten_restart();
-	return true;
+	/* The next primary archives what this server's archiver has left, and one more turn tells it what that is. */
+	if (pg_atomic_read_u32(&pgr_restart->has_ended) != 0)
+	{
+		pgr_worker_wake();
+		return XLogArchivingActive() && down.last_turns++ == 0;
+	}
+	if (pgr_restart_is_under_way())
+		hasten_restart();
+	return pgr_restart_is_under_way() || XLogArchivingActive();
 }
 
 void

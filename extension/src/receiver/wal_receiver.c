@@ -307,7 +307,9 @@ gate_identify_system(PGR_WALRCV_IDENTIFY_ARGUMENTS)
 /*
  * Postgres wants the history of each number between its own timeline and the
  * upstream's, and gives up if the upstream lacks one: it was cloned, or the
- * number was never used.  Both can be had from the upstream's own history.
+ * number was never used.  Both can be had from the upstream's own history.  The
+ * upstream may also keep the history of an abandoned timeline for the archive,
+ * which the startup process here must not take for its goal.
  */
 static void
 history_from_descendant(WalReceiverConn *conn, TimeLineID tli, char **filename, char **content, int *size)
@@ -335,28 +337,13 @@ history_from_descendant(WalReceiverConn *conn, TimeLineID tli, char **filename, 
 static void
 gate_readtimelinehistoryfile(WalReceiverConn *conn, TimeLineID tli, char **filename, char **content, int *size)
 {
-	MemoryContext context = CurrentMemoryContext;
-	volatile bool missing = false;
-
 	if (!PgrAmWalReceiver() || upstream_timeline <= tli)
 	{
 		(original.walrcv_readtimelinehistoryfile)(conn, tli, filename, content, size);
 		return;
 	}
 	leave_if_closed();
-	PG_TRY();
-	{
-		(original.walrcv_readtimelinehistoryfile)(conn, tli, filename, content, size);
-	}
-	PG_CATCH();
-	{
-		MemoryContextSwitchTo(context);
-		FlushErrorState();
-		missing = true;
-	}
-	PG_END_TRY();
-	if (missing)
-		history_from_descendant(conn, tli, filename, content, size);
+	history_from_descendant(conn, tli, filename, content, size);
 }
 
 /*

@@ -31,6 +31,15 @@ pgr_archiver_waiting_for(uint32 wait_event)
 	return 0;
 }
 
+void
+pgr_archiver_make_way(void)
+{
+	pid_t command = (pid_t) pg_atomic_read_u32(&pgr_restart->assistant_archives);
+
+	if (command > 1)
+		(void) kill(-command, SIGKILL);
+}
+
 bool
 pgr_archiver_has_halted(void)
 {

@@ -6,6 +6,9 @@
  * before the fork, and a checkpoint that ends meanwhile removes what wal_keep_size does not cover.  A slot would come
  * too late, since a running checkpoint may have read the slots at its beginning.  So would a reload, which an
  * immediate checkpoint does not look for.  Hence a signal raises wal_keep_size in the checkpointer.
+ *
+ * The same signal keeps what a former primary has still to archive, which max_slot_wal_keep_size would take from its
+ *slot.
  */
 #include "postgres.h"
 #include "base/compat.h"
@@ -34,6 +37,13 @@ on_keep_signal(int signal_number, siginfo_t *info, void *context)
 {
 	if (MyBackendType != B_CHECKPOINTER || info->si_code != SI_QUEUE)
 		return;
+	/* A negative number stands for the configured value. */
+	if (info->si_value.sival_int < 0)
+	{
+		wal_keep_size_mb = -1 - info->si_value.sival_int;
+		keep_size->source = keep_size->reset_source;
+		return;
+	}
 	wal_keep_size_mb = Max(wal_keep_size_mb, info->si_value.sival_int);
 	/* A reload that waits for the running checkpoint would take that back before the shutdown checkpoint. */
 	keep_size->source = PGC_S_OVERRIDE;
@@ -65,4 +75,16 @@ pgr_wal_for_rewind_keep(void)
 	checkpointer = PgrCheckpointerPid();
 	if (checkpointer != 0 && needed_mb > wal_keep_size_mb)
 		(void) sigqueue(checkpointer, KEEP_SIGNAL, (union sigval){.sival_int = needed_mb});
+}
+
+void
+pgr_wal_keep_all(bool is_wanted)
+{
+	static bool is_kept = false;
+	pid_t checkpointer = PgrCheckpointerPid();
+
+	if ((is_wanted || is_kept) && checkpointer != 0 &&
+		sigqueue(checkpointer, KEEP_SIGNAL, (union sigval){.sival_int = is_wanted ? INT_MAX : -1 - wal_keep_size_mb}) ==
+			0)
+		is_kept = is_wanted;
 }

@@ -26,6 +26,7 @@ typedef enum PgrFinding
 	PGR_FINDING_EFFECT,		/* a change by set() does not have its full effect */
 	PGR_FINDING_EDIT,		/* an edit of the shared rules in pg_hba.conf was undone */
 	PGR_FINDING_IDLE_SLOTS, /* the names of physical slots through which this primary sends nothing */
+	PGR_FINDING_ARCHIVE,	/* a segment that the primary has archived, and restore_command does not find */
 	PGR_FINDING_WAL_ROOM,	/* a slot or the archive keeps much of the WAL that the disk holds */
 	PGR_FINDING_PROBLEMS	/* the rows in which check() has last found a problem; stays the last one */
 } PgrFinding;

@@ -8,6 +8,7 @@
 #include "postgres.h"
 #include "base/compat.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include "access/xlog.h"
@@ -18,8 +19,6 @@
 #include "base/text.h"
 #include "wal/archive_status.h"
 #include "wal/timeline_history.h"
-
-#define MOST_NUMBERS 100 /* at one go */
 
 bool
 pgr_archive_status_is(const char *entry, const char *ending, char *name)
@@ -44,21 +43,14 @@ pgr_archive_status_segment(const char *name, TimeLineID *timeline)
 }
 
 XLogSegNo
-pgr_archive_status_first(const char *ending, Bitmapset **timelines)
+pgr_archive_status_first(const char *ending)
 {
-	XLogSegNo first = 0, segment;
+	XLogSegNo first = 0;
 	char name[MAXFNAMELEN];
-	TimeLineID timeline;
 
 	pgr_file_foreach (entry, PGR_STATUS_DIRECTORY, NULL)
-	{
-		if (!pgr_archive_status_is(entry.name, ending, name) ||
-			(segment = pgr_archive_status_segment(name, &timeline)) == 0)
-			continue;
-		first = first == 0 ? segment : Min(first, segment);
-		if (timelines != NULL)
-			*timelines = bms_add_member(*timelines, timeline);
-	}
+		if (pgr_archive_status_is(entry.name, ending, name))
+			first = pgr_archive_earlier(first, pgr_archive_status_segment(name, NULL));
 	return first;
 }
 
@@ -72,11 +64,43 @@ has_status(const char *name, const char *ending)
 	return strcmp(ending, ".ready") == 0 ? pgr_file_may_exist(path) : pgr_file_exists(path);
 }
 
+XLogSegNo
+pgr_archive_earlier(XLogSegNo one, XLogSegNo other)
+{
+	return one == 0 || (other != 0 && other < one) ? other : one;
+}
+
 bool
-pgr_archive_status_lacks_number(bool tried, char *name)
+pgr_archive_status_set(const char *name, const char *ending)
+{
+	static const char *const endings[] = {PGR_DONE, PGR_INHERITED, PGR_READY};
+	char *path = pgr_archive_status_path(name, ending);
+	int fd PGR_CLOSES = -1;
+
+	for (size_t i = 0; i < lengthof(endings); i++)
+		(void) rename(pgr_archive_status_path(name, endings[i]), path);
+	fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR | S_IRGRP);
+	return fd >= 0;
+}
+
+bool
+pgr_archive_copy(const char *from, const char *to, const char *half)
+{
+	bool good;
+
+	(void) unlink(half);
+	good = pgr_file_copy(from, half) && rename(half, to) == 0 && pgr_file_fsync_parent(to);
+	(void) unlink(half);
+	return good;
+}
+
+/* The archive may have a real history by such a number; the primary knows when to give up. */
+void
+pgr_archive_status_numbers_are_others(void)
 {
 	const TimeLineID *number;
 	int n = pgr_histories(&number);
+	char name[MAXFNAMELEN];
 
 	for (int i = 0; i < n; i++)
 	{
@@ -84,21 +108,9 @@ pgr_archive_status_lacks_number(bool tried, char *name)
 		XLogRecPtr fork;
 
 		TLHistoryFileName(name, number[i]);
-		if (has_status(name, ".ready") == tried && !has_status(name, ".done") &&
-			pgr_history_read(number[i], &parent, &fork) == PGR_HISTORY_PLACEHOLDER)
-			return true;
+		if (has_status(name, PGR_READY) && pgr_history_read(number[i], &parent, &fork) == PGR_HISTORY_PLACEHOLDER)
+			XLogArchiveForceDone(name);
 	}
-	return false;
-}
-
-/* The archive may have a real history by such a number; the primary knows when to give up. */
-void
-pgr_archive_status_numbers_are_others(void)
-{
-	char name[MAXFNAMELEN];
-
-	for (int i = 0; i < MOST_NUMBERS && pgr_archive_status_lacks_number(true, name); i++)
-		XLogArchiveForceDone(name);
 }
 
 /* Like PostgreSQL this ignores the timeline.  Unlike PostgreSQL it recycles no file, since somebody may read it. */
@@ -117,6 +129,7 @@ pgr_archive_status_remove_archived(XLogRecPtr first, const char *copies)
 		if (!IsXLogFileName(name) || strcmp(name + 8, first_kept + 8) >= 0)
 			continue;
 		archived = XLogArchiveMode == ARCHIVE_MODE_ALWAYS ? has_status(name, ".done") : !has_status(name, ".ready");
+		archived = archived && !has_status(name, PGR_INHERITED);
 		if (!archived && copies != NULL)
 			archived = pgr_file_exists(pgr_sprintf("%s/%s", copies, name));
 		if (archived && unlink(entry.path) == 0)

@@ -6,11 +6,11 @@
 #define PGR_ARCHIVED_H
 
 #include "access/xlogdefs.h"
-#include "nodes/bitmapset.h"
 
 #define PGR_STATUS_DIRECTORY XLOGDIR "/archive_status"
 #define PGR_READY ".ready"
-#define PGR_INHERITED ".inherited" /* the assistant archives the file, and not the archiver */
+#define PGR_INHERITED ".inherited" /* the file waits, and the archiver is not to have it now */
+#define PGR_DONE ".done"
 #define pgr_archive_status_path(name, ending) pgr_sprintf(PGR_STATUS_DIRECTORY "/%s%s", name, ending)
 
 /* Whether an entry of that directory has this ending; "name", of MAXFNAMELEN, is then the file that it stands for. */
@@ -19,15 +19,17 @@ extern bool pgr_archive_status_is(const char *entry, const char *ending, char *n
 /* The number of the segment with this name, or 0 for another file.  "timeline" may be NULL. */
 extern XLogSegNo pgr_archive_status_segment(const char *name, TimeLineID *timeline);
 
-/* The first segment with this status, or 0.  The timelines of all such are added to the set, unless it is NULL. */
-extern XLogSegNo pgr_archive_status_first(const char *ending, Bitmapset **timelines);
+/* The first segment with this status, or 0. */
+extern XLogSegNo pgr_archive_status_first(const char *ending);
 
-/*
- * The next timeline number that the cluster left out, and whose placeholder is
- * not archived: its name, of MAXFNAMELEN.  "tried": of those that this node's
- * archiver tries to hand in, otherwise of the others.  False: there is none.
- */
-extern bool pgr_archive_status_lacks_number(bool tried, char *name);
+/* Of two segments, of which 0 stands for none. */
+extern XLogSegNo pgr_archive_earlier(XLogSegNo one, XLogSegNo other);
+
+/* Gives the file this status in place of any other.  That needs no room on the disk if it had one. */
+extern bool pgr_archive_status_set(const char *name, const char *ending);
+
+/* The copy is made as "half", and gets its name when it is whole, so that no part of a segment is archived. */
+extern bool pgr_archive_copy(const char *from, const char *to, const char *half);
 
 /* For a standby whose archiver runs: the primary hands these in. */
 extern void pgr_archive_status_numbers_are_others(void);

@@ -144,6 +144,10 @@ public final class HostActionCodec {
                 out.u8(23);
                 out.list(nodes, HostEventCodec::writeListed);
             }
+            case Action.TendArchive order -> {
+                out.u8(80);
+                ArchiveCodec.writeOrder(out, order);
+            }
             case Action.NoteLogicalSlots(var list) -> {
                 out.u8(54);
                 out.str(list);
@@ -347,6 +351,7 @@ public final class HostActionCodec {
             case 35 -> new Action.PrimaryIsAt(Words.readLsn(in));
             case 38 -> new Action.Remember(Words.readTimeline(in), Words.readTimeline(in), Words.readLsn(in));
             case 50 -> new Action.KeepReaders(in.i64(), Words.readLsn(in));
+            case 80 -> ArchiveCodec.readOrder(in);
             case 54 -> new Action.NoteLogicalSlots(in.str());
             case 55 -> new Action.HoldLogins();
             case 56 -> new Action.Vouch(in.bool(), in.bool(), in.bool(), Words.readLsn(in));

@@ -72,6 +72,7 @@ public final class HostEventCodec {
                     Words.readLsn(in), in.str());
             case 23 -> new Event.CommitsSeen();
             case 24 -> new Event.HandoverSeen(in.number(), in.bool(), in.bool());
+            case 80 -> ArchiveCodec.readSeen(in);
             case 70 -> new Event.LogicalSlotsSeen(in.str(), in.str(), in.str());
             case 25 -> new Event.FailoverSlotsSeen(in.number());
             case 26 -> new Event.Overloaded(in.number());
@@ -446,6 +447,10 @@ public final class HostEventCodec {
             case Event.WallClockSet(var offsetMillis) -> {
                 begin(out, 28, now);
                 out.i64(offsetMillis);
+            }
+            case Event.ArchiveSeen look -> {
+                begin(out, 80, now);
+                ArchiveCodec.writeSeen(out, look);
             }
             case Event.LogicalSlotsSeen(var list, var copied, var uncopied) -> {
                 begin(out, 70, now);

@@ -58,6 +58,7 @@ final class StateCodec {
         out.i64(state.other().seenAtMillis());
         out.i64(state.other().levelAtMillis());
         out.bool(state.other().givenUp());
+        ArchiveCodec.writeState(out, state.archive());
         writeLeaving(out, state.leaving());
         out.u32(state.patienceMillis());
         writePrepared(out, state.prepared());

@@ -9,6 +9,7 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Term;
 import pgreplica.base.Timeline;
+import pgreplica.node.message.Frontier;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.Mark;
 import pgreplica.node.message.PeerMessage.Verdict;
@@ -68,6 +69,9 @@ final class VerbMessages {
                 request(out, NO_ID, "slots_of_others", words);
             }
             case PeerMessage.LogicalSlots(var list) -> request(out, NO_ID, "logical_slots", List.of(list));
+            case PeerMessage.ArchiveIsAt(Frontier(var timeline, var from, var to, var ahead, var backup), var lacks) ->
+                request(out, NO_ID, "archive_is_at", List.of(timeline.toString(), Long.toString(from),
+                        Long.toString(to), Long.toString(ahead), Long.toString(backup), lacks ? "lacks" : ""));
             case PeerMessage.Overloaded(var silence, var millis) ->
                 request(out, NO_ID, "overloaded", List.of(Long.toString(silence), Long.toString(millis)));
             case PeerMessage.AnswersLate(var millis) ->
@@ -118,6 +122,9 @@ final class VerbMessages {
                 new PeerMessage.Appointments(marks(words), !verb.equals("appointments"));
             case "slots_of_others" -> new PeerMessage.SlotsOfOthers(slots(words));
             case "logical_slots" -> new PeerMessage.LogicalSlots(word(words, 0));
+            case "archive_is_at" -> new PeerMessage.ArchiveIsAt(new Frontier(Words.timeline(word(words, 0)),
+                    Words.number(word(words, 1), 10), Words.number(word(words, 2), 10),
+                    Words.number(word(words, 3), 10), Words.number(word(words, 4), 10)), !word(words, 5).isEmpty());
             case "overloaded" ->
                 new PeerMessage.Overloaded(Words.number(word(words, 0), 10), Words.number(word(words, 1), 10));
             case "answers_late" -> new PeerMessage.AnswersLate(Words.number(word(words, 0), 10));

@@ -61,7 +61,7 @@ final class Attention {
                     .filter(before -> before.state() == status.state() && before.reason().equals(status.reason()))
                     .isPresent();
             case PeerMessage.Verdict _, PeerMessage.SlotsOfOthers _, PeerMessage.CommitsEnd _ -> true;
-            case PeerMessage.LogicalSlots _ -> true;
+            case PeerMessage.LogicalSlots _, PeerMessage.ArchiveIsAt _ -> true;
             default -> false;
         };
     }
@@ -73,7 +73,8 @@ final class Attention {
                     || action instanceof Action.Publish || action instanceof Action.EnsureSlots
                     || action instanceof Action.NoteFloor || action instanceof Action.CopySlots
                     || action instanceof Action.PrimaryIsAt || action instanceof Action.Remember
-                    || action instanceof Action.KeepReaders || action instanceof Action.NoteLogicalSlots;
+                    || action instanceof Action.KeepReaders || action instanceof Action.NoteLogicalSlots
+                    || action instanceof Action.TendArchive;
             if (!daily) return false;
         }
         return true;

@@ -27,6 +27,7 @@ import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.report.Gossip;
 import pgreplica.node.report.Publisher;
+import pgreplica.node.server.Archiving;
 import pgreplica.node.server.LastCommit;
 import pgreplica.node.server.OwnServer;
 import pgreplica.node.server.SlotsOfOthers;
@@ -59,6 +60,7 @@ final class Inbox {
         PendingRestarts.tell(turn, node);
         Overloads.tell(turn, node);
         SiteChange.tell(turn, node);
+        Archiving.tell(turn, node);
         Consensus.feed(turn, new Input.Reached(node));
     }
 
@@ -101,6 +103,7 @@ final class Inbox {
             case PeerMessage.Appointments appointments -> SetBack.heard(turn, envelope, appointments);
             case PeerMessage.LogicalSlots(var list) -> SlotsOfOthers.heardLogical(turn, from, list);
             case PeerMessage.SlotsOfOthers(var slots) -> SlotsOfOthers.heard(turn, from, slots);
+            case PeerMessage.ArchiveIsAt word -> Archiving.heard(turn, from, word);
             case PeerMessage.LossAccepted(var term) -> Leading.announced(turn, term, Origin.APPROVED_HANDOVER);
             case PeerMessage.WaitIsOver(var term) -> Leading.announced(turn, term, Origin.HANDOVER);
             case PeerMessage.LogInAgain() -> {

@@ -405,6 +405,7 @@ final class SmallCluster {
                 if (!member.comparesNothing)
                     member.inbox.add(new Event.WalCompared(questionId, compare(member, summary)));
             }
+            case Action.TendArchive _ -> {}
             case Action.FlushWal() -> {
                 member.end = new Lsn(member.end.value() + member.unflushedBytes);
                 member.unflushedBytes = 0;

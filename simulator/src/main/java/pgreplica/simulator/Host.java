@@ -44,6 +44,7 @@ final class Host {
     final Disk disk;
     final Storage storage;
     final PlannedWork planned;
+    final Archiver archiver;
     final HostHistory history;
     final Load load = new Load(this);
     final DriftingClock clock;
@@ -122,6 +123,7 @@ final class Host {
         history = new HostHistory(this);
         postgres = new Postgres(this);
         planned = new PlannedWork(this);
+        archiver = new Archiver(this);
     }
 
     // ---- power and processes -----------------------------------------------------------------
@@ -521,6 +523,7 @@ final class Host {
             case Action.Remember memory -> postgres.observer.memory = Optional.of(memory);
             case Action.AllowDecoding(var end) -> load.decodableEnd = end.value();
             case Action.BypassMistakenFiles _, Action.ForUsers _ -> {}
+            case Action.TendArchive order -> archiver.take(order);
             case Action.FlushWal() -> postgres.flushWal();
             case Action.ListNodes(var nodes) -> take(nodes);
             case Action.CompareWal(var questionId, var summary) -> postgres.compareWal(questionId, summary);

@@ -249,6 +249,7 @@ final class Postgres {
         start++;
         phase = next;
         promotion.forget();
+        host.archiver.serverEnds();
         buffers.lose();
         receiver.disconnect();
         sync.forget();
@@ -325,6 +326,7 @@ final class Postgres {
             // A fast shutdown writes a checkpoint, which flushes the WAL before it.
             if (!ordered.immediate()) buffers.flush(data.wal);
             data.inProduction &= ordered.immediate();
+            host.archiver.shutsDown();
             stop();
             later(dice.between(50, 300), this::start);
         });
@@ -389,6 +391,7 @@ final class Postgres {
             return;
         }
         world.invariants.promotes(host, timeline);
+        host.archiver.isPromoted();
         promotion.begin(timeline, dice.between(50, 200), start, () -> beginTimeline(timeline), this::becomePrimary);
     }
 

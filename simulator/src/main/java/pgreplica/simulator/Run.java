@@ -52,6 +52,8 @@ final class Run implements Story {
         if (patience.chance(0.5)) world.hosts.forEach(host -> host.planned.patienceMillis = 1000);
         world.hostsRest = seed % 2 == 0;
         world.tellsWrites = true;
+        var archive = new Dice(seed, "archive");
+        if (archive.chance(0.25)) world.archive = Optional.of(new WalArchive(world, archive.chance(0.7)));
         var libraries = new Dice(seed, "libraries");
         if (libraries.chance(0.3)) world.hosts.forEach(host -> host.upgradesAtBoot = 0.3);
     }
@@ -98,11 +100,16 @@ final class Run implements Story {
             new FirstCommits(world, birth).atBirth();
         recoverWithin(FOUNDING_MILLIS, "after the start");
         for (int round = 1; round <= 2; round++) {
+            world.archive.ifPresent(WalArchive::takeBackup);
             var faults = new Faults(world, round, only);
             faults.start();
-            world.runUntil(world.nowMillis + dice.between(2000, 20_000));
+            long end = world.nowMillis + dice.between(2000, 20_000);
+            var troubles = new Dice(world.seed, "troubles of the archive " + round);
+            world.archive.ifPresent(archive -> archive.troubleUntil(end, troubles));
+            world.runUntil(end);
             faults.heal();
             recoverWithin(RECOVERY_MILLIS, "after the last fault");
+            world.archive.ifPresent(WalArchive::checkIsWhole);
         }
         if (world.nowMillis <= world.restartsUntilMillis) {
             world.runUntil(world.restartsUntilMillis);
@@ -116,9 +123,16 @@ final class Run implements Story {
         loseTheMajority(new Dice(world.seed, "majority"));
         beClumsy(new Dice(world.seed, "clumsy operator"));
         restoreABackup(new Dice(world.seed, "restore"));
+        checkAndEndArchive();
         stall(new Dice(world.seed, "stalls"));
         becomeSynchronous(new Dice(world.seed, "change of the mode"));
         overload(new Dice(world.seed, "overload"));
+    }
+
+    /** The gigabytes of a burst or a large database would be too many of the archive's small segments. */
+    private void checkAndEndArchive() {
+        world.archive.ifPresent(WalArchive::checkIsWhole);
+        world.archive = Optional.empty();
     }
 
     private void becomeSynchronous(Dice dice) {
@@ -179,6 +193,7 @@ final class Run implements Story {
         boolean possible = world.hosts.stream().allMatch(host -> host.present && host.upgradesAtBoot == 0)
                 && world.hosts.stream().filter(host -> !host.witness).count() > 1 && world.everyHostVotes();
         if (!possible || !dice.chance(0.3)) return;
+        checkAndEndArchive();
         if (dice.chance(0.5)) new WalBurst(world, dice).happen();
         else new Shortages(world).stopReplay();
         recoverWithin(RECOVERY_MILLIS, "after a shortage");

@@ -77,6 +77,7 @@ final class World {
     long nowMillis;
     long events;
     Optional<Recorder> recorder = Optional.empty();
+    Optional<WalArchive> archive = Optional.empty();
     Optional<OtherSite> other = Optional.empty();
 
     /** Told every event that any core is given. */
@@ -174,6 +175,7 @@ final class World {
     private void look() {
         for (var host : hosts) {
             if (!host.frozen) host.postgres.observer.lookNow();
+            if (!host.frozen && archive.isPresent()) host.archiver.tend();
         }
         writes.look();
         illHealth.look();

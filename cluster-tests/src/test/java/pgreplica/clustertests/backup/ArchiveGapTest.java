@@ -2,6 +2,7 @@ package pgreplica.clustertests.backup;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
+import static pgreplica.clustertests.support.Guarantee.P10;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P4;
 import static pgreplica.harness.Await.LIMIT;
@@ -9,6 +10,7 @@ import static pgreplica.harness.Await.LIMIT;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 
@@ -20,8 +22,11 @@ import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
 import pgreplica.clustertests.support.Recipe;
+import pgreplica.clustertests.support.SmallDisk;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
+import pgreplica.harness.ClusterBuilder;
+import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
@@ -35,6 +40,9 @@ class ArchiveGapTest {
     private static final String ARCHIVE = "../../archive";
     private static final String OUTAGE = "outage";
     private static final String SLOW = "slow";
+    private static final int DISK_MEGABYTES = 200;
+    /** Without a commit for so long, no node has room any more. */
+    private static final Duration STANDSTILL = Await.scaled(Duration.ofSeconds(15));
     private static final String GAP = "archive gap";
 
     @Test
@@ -112,34 +120,121 @@ class ArchiveGapTest {
         }
     }
 
-    /** The former primary archives the segment that its shutdown ends, and cannot tell anybody. */
+    /** The former primary archives what its shutdown leaves, and tells the next one, which has waited for that. */
     @Test
     @Guards(P11)
-    @Tag("turn")
-    void aSwitchoverIsReportedOnlyIfItLeavesAPartialFile() throws IOException {
+    void aSwitchoverOrStopIsReportedOnlyIfItLeavesAPartialFile() throws IOException {
+        try (var cluster = withArchive(3)) {
+            var first = cluster.awaitPrimary();
+            var second = cluster.others(first).getFirst();
+            var slow = Files.createFile(first.files().home().resolve(SLOW));
+            commitSegments(cluster, first);
+            Checks.switchOver(first, second);
+            awaitFile(cluster, cluster.awaitPrimaryOtherThan(first), commitSegment(second));
+            Files.delete(slow);
+            awaitWholeArchive(cluster.awaitWhole(), second);
+            assertThat(second.sql("select failed_count from pg_stat_archiver").single()).isEqualTo("0");
+            assertThat(first.log()).doesNotContain("archive command failed");
+            awaitWholeArchive(cluster, first);
+
+            second.stop();
+            var third = cluster.awaitPrimaryOtherThan(second);
+            awaitWholeArchive(cluster, third);
+            assertThat(third.sql("select failed_count from pg_stat_archiver").single()).isEqualTo("0");
+            second.start();
+            cluster.awaitWhole();
+
+            beginOutage(cluster, third);
+            var last = third.sql("select pg_walfile_name(pg_current_wal_insert_lsn())").single();
+            Files.writeString(archive(cluster).resolve(last), "a part");
+            commitSegment(third);
+            Checks.switchOver(third, second);
+            cluster.awaitPrimaryOtherThan(third);
+            endOutage(cluster);
+            awaitGapUnderWrites(second);
+            // The former primary has the whole file, and keeps it without all the WAL that follows.
+            var copy = third.files().state().resolve("unarchived").resolve(last);
+            Await.condition("the file is copied", LIMIT, () -> Files.exists(copy), third::describe);
+            assertThat(problems(third)).contains("unarchived WAL");
+            Files.delete(archive(cluster).resolve(last));
+            third.sql("select pg_reload_conf()");
+            awaitFile(cluster, third, last);
+        }
+    }
+
+    /** The command packs each file into the one scratch file of its host, and takes only what the archiver is given. */
+    @Test
+    @Guards({P4, P11})
+    void aNewPrimaryArchivesOnlyThroughItsArchiver() throws IOException {
         try (var cluster = withArchive(3)) {
             var former = cluster.awaitPrimary();
+            var backup = baseBackup(cluster, former);
+            beginOutage(cluster, former);
+            Quorums.reconfigure(cluster, Map.of("archive_command", ("test ! -e @/outage && test -e "
+                    + "pg_wal/archive_status/%f.ready && cp %p ../scratch && sleep 0.2 && mv ../scratch @/%f")
+                    .replace("@", ARCHIVE)));
             commitSegments(cluster, former);
-            Checks.switchOver(former, cluster.others(former).getFirst());
+            former.stop();
+            endOutage(cluster);
             var next = cluster.awaitPrimaryOtherThan(former);
-            cluster.awaitWhole();
-            next.awaitLog("in the place of a former primary", 0, LIMIT);
             commitSegments(cluster, next);
             awaitWholeArchive(cluster, next);
-            awaitWholeArchive(cluster, former);
+            assertRestoresAll(cluster, next, backup, "cp " + archive(cluster) + "/%f %p");
+        }
+    }
 
-            // This time the command leaves a part of that segment, which only the former primary can tell.
-            beginOutage(cluster, next);
-            var last = next.sql("select pg_walfile_name(pg_current_wal_lsn())").single();
-            Files.writeString(archive(cluster).resolve(last), "a part");
-            Checks.switchOver(next, former);
-            cluster.awaitPrimaryOtherThan(next);
+    /** Each primary in turn fills its disk. The standbys before it have had no room for their copies. */
+    @Test
+    @Guards({P4, P10, P11})
+    @Tag("long")
+    void aClusterWhoseDisksAreAllFullLosesNothingAndRecoversWithTheArchive() throws IOException {
+        assumeTrue(Account.isRoot(), "needs root to mount a file system");
+        try (var cluster = archiving(3).set("max_wal_size", "32MB").set("min_wal_size", "32MB").create();
+                var _ = SmallDisk.atWal(cluster.node("n1"), DISK_MEGABYTES);
+                var _ = SmallDisk.atWal(cluster.node("n2"), DISK_MEGABYTES);
+                var _ = SmallDisk.atWal(cluster.node("n3"), DISK_MEGABYTES)) {
+            var first = start(cluster).awaitPrimary();
+            var backup = baseBackup(cluster, first);
+            beginOutage(cluster, first);
+            int rows = Integer.parseInt(first.sql("select count(*) from orders").single());
+            for (long lastNanos = System.nanoTime(); System.nanoTime() - lastNanos < STANDSTILL.toNanos();) {
+                if (!commitsSegment(cluster)) continue;
+                rows++;
+                lastNanos = System.nanoTime();
+            }
+            assertThat(first.log()).contains("No space left on device");
+            assertThat(problems(first)).contains("unarchived WAL");
+
             endOutage(cluster);
-            next.awaitStreaming(LIMIT);
-            former.awaitLog("could not archive \"" + last, 0, LIMIT);
-            commitSegments(cluster, former);
-            next.awaitLog("could not archive \"pg_wal/" + last, 0, LIMIT);
-            assertThat(problems(next)).contains("unarchived WAL");
+            Await.condition("the cluster is whole", LIMIT.multipliedBy(2), cluster::isWhole, cluster::describe);
+            var last = cluster.awaitPrimary();
+            commitSegments(cluster, last);
+            cluster.nodes().forEach(node -> awaitWholeArchive(cluster, node));
+            assertThat(Integer.parseInt(last.sql("select count(*) from orders").single())).isGreaterThan(rows);
+            assertRestoresAll(cluster, last, backup, "cp " + archive(cluster) + "/%f %p");
+        }
+    }
+
+    private static boolean commitsSegment(Cluster cluster) {
+        try {
+            return cluster.primary().map(ArchiveGapTest::commitSegment).isPresent();
+        } catch (HarnessException noRoomOrNoStandby) {
+            return false;
+        }
+    }
+
+    @Test
+    @Guards(P4)
+    void hostsThatDoNotShareTheArchiveAreReported() throws IOException {
+        try (var cluster = withArchive(2)) {
+            var primary = cluster.awaitPrimary();
+            var standby = cluster.others(primary).getFirst();
+            primary.sql("call pg_replica.set('restore_command', 'cp ../own-archive/%f %p')");
+            commitSegments(cluster, primary);
+            Await.condition("check() says so", LIMIT, () -> problems(standby).contains("shared archive"),
+                    standby::describe);
+            primary.sql("call pg_replica.set('restore_command', 'cp " + ARCHIVE + "/%f %p')");
+            awaitWholeArchive(cluster, standby);
         }
     }
 
@@ -154,7 +249,7 @@ class ArchiveGapTest {
             endOutage(cluster);
             var second = cluster.awaitPrimaryOtherThan(former);
             awaitFile(cluster, second, commitSegments(cluster, second).getLast());
-            awaitGap(second);
+            awaitGapUnderWrites(second);
 
             // Neither a clone nor a change of the primary is a backup.
             former.wipeData();
@@ -174,14 +269,19 @@ class ArchiveGapTest {
     @Test
     @Guards(P4)
     @Tag("turn")
-    void walThatOnlyALibraryCouldArchiveIsReported() throws IOException {
+    void aLibraryArchivesWhatTheLostPrimaryHadNot() throws IOException {
         try (var cluster = withArchive(3)) {
             var former = cluster.awaitPrimary();
             beginOutage(cluster, former);
-            Quorums.reconfigure(cluster, Map.of("archive_library", "basic_archive", "archive_command", ""));
-            commitSegments(cluster, former);
+            var segments = commitSegments(cluster, former);
+            for (var standby : cluster.others(former)) {
+                standby.reconfigure(Map.of("archive_library", "basic_archive", "archive_command", "",
+                        "basic_archive.archive_directory", archive(cluster).toString()));
+                standby.sql("select pg_reload_conf()");
+            }
             former.kill();
-            awaitGap(cluster.awaitPrimaryOtherThan(former));
+            awaitWholeArchive(cluster, cluster.awaitPrimaryOtherThan(former));
+            for (var segment : segments) assertThat(archive(cluster).resolve(segment)).exists();
         }
     }
 
@@ -258,6 +358,9 @@ class ArchiveGapTest {
             cluster.awaitPrimaryOtherThan(first);
             cluster.awaitWhole();
             commitSegments(cluster, other);
+            Await.condition("the standby keeps no WAL for the archive any more", LIMIT, () -> first
+                    .sql("select 1 from pg_replication_slots where slot_name = 'pg_replica_" + first + "'").values()
+                    .isEmpty(), first::describe);
             Checks.switchOver(other, first);
             awaitGap(cluster.awaitPrimaryOtherThan(other));
         }
@@ -271,12 +374,18 @@ class ArchiveGapTest {
         return problems(node);
     }
 
-    /** As usual, the command replaces no file. */
     private static Cluster withArchive(int nodes) throws IOException {
-        var cluster = Cluster.of(nodes).set("wal_keep_size", "0").set("archive_mode", "on").set("archive_command",
+        return start(archiving(nodes).create());
+    }
+
+    /** As usual, the command replaces no file. */
+    private static ClusterBuilder archiving(int nodes) {
+        return Cluster.of(nodes).set("wal_keep_size", "0").set("archive_mode", "on").set("archive_command",
                 ("while test -e ../slow; do sleep 0.1; done; test ! -e @/outage && test ! -e @/%f && cp %p @/%f.part "
-                        + "&& mv @/%f.part @/%f").replace("@", ARCHIVE))
-                .create();
+                        + "&& mv @/%f.part @/%f").replace("@", ARCHIVE));
+    }
+
+    private static Cluster start(Cluster cluster) throws IOException {
         Account.forServers().own(Files.createDirectory(archive(cluster)));
         cluster.startAll();
         cluster.awaitWhole().prepareLedger();
@@ -341,6 +450,15 @@ class ArchiveGapTest {
 
     private static void awaitGap(Node primary) {
         Await.condition("check() asks for a backup", LIMIT, () -> problems(primary).contains(GAP), primary::describe);
+    }
+
+    /** A refusal is told from an outage by a file that is archived after it. */
+    private static void awaitGapUnderWrites(Node primary) {
+        Await.condition("check() asks for a backup", LIMIT, () -> {
+            if (primary.sql("select name from pg_ls_archive_statusdir() where name ~ 'ready$'").values().isEmpty())
+                commitSegment(primary);
+            return problems(primary).contains(GAP);
+        }, primary::describe);
     }
 
     private static void awaitWholeArchive(Cluster cluster, Node node) {

@@ -59,17 +59,27 @@ class ArchiveTest {
             var next = cluster.awaitPrimaryOtherThan(former);
             cluster.awaitWhole();
             Await.condition("the WAL is kept", LIMIT, () -> ownSlots(former).equals("1"), former::describe);
-            Checks.checkpoint(next);
-            next.sql("create table later ()");
-            Await.condition("the checkpoint is replayed", LIMIT,
-                    () -> former.sql("select to_regclass('later') is not null").single().equals("t"), former::describe);
-            Checks.checkpoint(former);
+            makeRestartpoint(former, next, "later");
+            former.sql("alter system set max_slot_wal_keep_size = 0");
+            former.sql("select pg_reload_conf()");
+            fillSegments(next, "more");
+            makeRestartpoint(former, next, "latest");
+            former.sql("alter system reset max_slot_wal_keep_size");
             awaitArchived(cluster, former, segments, openArchive(cluster, former));
             Await.condition("no more WAL is kept than needed", LIMIT,
                     () -> former.sql("select count(*) from pg_replication_slots where slot_name = 'pg_replica_"
                             + former + "' and restart_lsn < '" + end + "'").single().equals("0"),
                     former::describe);
         }
+    }
+
+    private static void makeRestartpoint(Node standby, Node primary, String table) {
+        Checks.checkpoint(primary);
+        primary.sql("create table " + table + " ()");
+        Await.condition("the checkpoint is replayed", LIMIT,
+                () -> standby.sql("select to_regclass('" + table + "') is not null").single().equals("t"),
+                standby::describe);
+        Checks.checkpoint(standby);
     }
 
     /** Half a file in the archive would keep the whole one out for ever. */
@@ -102,10 +112,34 @@ class ArchiveTest {
         }
     }
 
-    /** A new primary with archive_library archives nothing in the place of the former one. */
+    /** The command of a standby hangs when that node is promoted, and its archiver begins. */
+    @Test
+    @Guards(P11)
+    void aPromotionEndsTheCommandThatTheNodeRanAsAStandby() throws IOException {
+        try (var cluster = Cluster.of(2).set("archive_mode", "on").set("archive_command", "false").start()) {
+            var former = cluster.awaitPrimary();
+            var other = cluster.others(former).getFirst();
+            fillSegments(former);
+            leaveItToTheFormerPrimary(other);
+            Checks.switchOver(former, other);
+            cluster.awaitWhole();
+            var home = former.files().home();
+            former.reconfigure(Map.of("archive_command", "flock -n ../lock sh -c 'test -e ../begun || "
+                    + "{ touch ../begun; sleep 3600; }' || touch ../overlap"));
+            former.sql("select pg_reload_conf()");
+            Await.condition("a file is begun", LIMIT, () -> Files.exists(home.resolve("begun")), former::describe);
+            Checks.switchOver(other, former);
+            cluster.awaitPrimaryOtherThan(other);
+            Await.condition("its archiver has done its work", LIMIT, () -> !isLeft(former), former::describe);
+            assertThat(home.resolve("overlap")).doesNotExist();
+        }
+    }
+
+    /** A new primary without archive_mode archives nothing in the place of the former one. */
     private static void leaveItToTheFormerPrimary(Node node) {
-        node.reconfigure(Map.of("archive_library", "basic_archive", "archive_command", ""));
-        node.sql("select pg_reload_conf()");
+        node.reconfigure(Map.of("archive_mode", "off"));
+        node.restart();
+        node.awaitStreaming(LIMIT);
     }
 
     private static String ownSlots(Node node) {
@@ -214,8 +248,9 @@ class ArchiveTest {
                     second::describe);
             second.kill();
             var third = cluster.awaitPrimaryOtherThan(second);
-            assertThat(third.files().data().resolve("pg_wal").resolve(name)).content().contains("placeholder");
-            third.awaitLog("pg_replica archived \"" + name, 0, LIMIT);
+            Await.condition("the third primary has archived it, too", LIMIT,
+                    () -> Files.exists(third.files().data().resolve("pg_wal/archive_status/" + name + ".done")),
+                    third::describe);
             assertThat(archive.resolve(name)).content().isEqualTo(real);
         }
     }
@@ -283,10 +318,14 @@ class ArchiveTest {
     }
 
     private static List<String> fillSegments(Node primary) {
+        return fillSegments(primary, "filled");
+    }
+
+    private static List<String> fillSegments(Node primary, String tables) {
         var segments = new ArrayList<String>();
         for (int i = 0; i < SEGMENTS; i++) {
             segments.add(primary.sql("select pg_walfile_name(pg_current_wal_lsn())").single());
-            primary.sql("create table filled" + i + " (i int); select pg_switch_wal()");
+            primary.sql("create table " + tables + i + " (i int); select pg_switch_wal()");
         }
         return segments;
     }
@@ -295,7 +334,7 @@ class ArchiveTest {
     private static Path openArchive(Cluster cluster, Node node) throws IOException {
         var archive = Files.createDirectory(node.files().home().resolve("archive"));
         Account.forServers().own(archive);
-        Quorums.reconfigure(cluster, Map.of("archive_library", "", "archive_command",
+        Quorums.reconfigure(cluster, Map.of("archive_command",
                 "test ! -e " + archive + "/%f && cp %p " + archive + "/%f"));
         return archive;
     }

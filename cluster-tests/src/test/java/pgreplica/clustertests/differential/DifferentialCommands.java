@@ -61,7 +61,6 @@ class DifferentialCommands {
         while (space.getUsableSpace() > DISK_MEGABYTES / 2 << 20) writeWal(side);
         side.note("unarchived WAL on a half-full disk", waits.getAsBoolean() ? "is kept" : "is given up");
         while (waits.getAsBoolean() && space.getUsableSpace() > DISK_MEGABYTES / 10 << 20) writeWal(side);
-        side.awaitOfNodes("the WAL is given up", () -> !waits.getAsBoolean());
         side.note("unarchived WAL on a nearly full disk", waits.getAsBoolean() ? "is kept" : "is given up");
     }
 

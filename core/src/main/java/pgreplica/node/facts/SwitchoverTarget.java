@@ -79,6 +79,8 @@ public final class SwitchoverTarget {
 
     public static Optional<String> walAtStake(Turn turn, NodeId node) {
         var slots = turn.slots.lackedBy(node);
+        if (slots.isEmpty() && turn.archive.lacking().contains(node))
+            return Optional.of(node + " lacks WAL that is not archived yet");
         return slots.isEmpty() ? Optional.empty()
                 : Optional.of(node + " lacks WAL that is still needed through the slot " + Texts.list(slots));
     }

@@ -232,6 +232,25 @@ public sealed interface Action {
     /** The addresses of the nodes. After this action the host also accepts unlisted nodes that know the secret. */
     record ListNodes(List<Settings.ListedNode> nodes) implements Plain {}
 
+    /**
+     * What the host does for the WAL archive, until the next such action. All numbers are those of segments.
+     *
+     * @param primary        as in the {@link Event.ArchiveSeen} that this answers; the action is void in another role
+     * @param note           is written down. With the first one of its timeline, a primary inherits what follows it
+     * @param own            the status files here go on with that note
+     * @param gap            {@code check()} asks for a base backup when this server is the primary
+     * @param archivedFrom   the archive has the segments from here and before {@code archivedTo}: they wait no longer
+     * @param keepsFrom      a standby keeps its copies of the WAL from here on; 0: none
+     * @param archivesBefore the waiting files before this segment may be archived here, by the archiver if one runs
+     * @param sample         a segment of {@code sampleTimeline} that {@code restore_command} should find here; 0: none
+     */
+    record TendArchive(Timeline primary, Frontier note, boolean own, boolean gap, long archivedFrom, long archivedTo,
+            long keepsFrom, long archivesBefore, Verdict verdict, String file, Timeline sampleTimeline, long sample)
+            implements Plain {
+        /** What becomes of the file at which the archiver is stuck, or of all inherited segments with it. */
+        public enum Verdict { NONE, SET_ASIDE, SET_ALL_ASIDE, GIVE_UP }
+    }
+
     record Table(String name, List<String> columns, List<List<String>> rows) {}
 
     /** The two groups of tables behind the SQL functions: one changes all the time, the other with decisions. */

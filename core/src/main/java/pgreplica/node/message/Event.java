@@ -199,6 +199,31 @@ public sealed interface Event {
     /** Right after the start: the last {@link Action.Remember} of an earlier node worker of this postmaster. */
     record Recalled(Timeline followed, Timeline timeline, Lsn commitsEnd) implements Event {}
 
+    /**
+     * How the WAL archive stands for this server. Told when a value changes, and every few seconds. Not told without
+     * {@code archive_mode}, by a witness, or by a standby that has an archiver.
+     *
+     * @param always        {@code archive_mode = always}: this server has archived as a standby, too
+     * @param primary       this primary's timeline, which has left {@code parent} at {@code fork}; none on a standby
+     * @param noted         the last {@link Action.TendArchive#note}, also of an earlier start
+     * @param own           that note is of a timeline that this data was written on, and its {@code ahead} is fresh
+     * @param asksForBackup the file is there by which {@code check()} reports a gap
+     * @param backup        the segment in which the latest base backup began; 0: none is seen
+     * @param waiting       the first segment that this server has to archive; {@link Long#MAX_VALUE}: there is none
+     * @param held          a primary that has not taken over yet has each segment from this one up to its fork
+     * @param archived      how many files the archiver has archived
+     * @param failed        the file of an earlier timeline at which the archiver is stuck; empty: there is none
+     * @param failedSegment the number of that file, or 0 if it is no whole segment
+     * @param commandRuns   this standby runs {@code archive_command}
+     */
+    record ArchiveSeen(long segmentBytes, boolean always, Timeline primary, Timeline parent, Lsn fork, Frontier noted,
+            boolean own, boolean asksForBackup, long backup, long waiting, long held, long archived, String failed,
+            long failedSegment, boolean commandRuns) implements Event {
+        public boolean isPrimary() {
+            return primary.isAfter(Timeline.NONE);
+        }
+    }
+
     /** What a rewind or clone has done to the data so far. */
     enum Reached {
         /** The data is as it was, and the server can start with it. */

@@ -64,6 +64,12 @@ public sealed interface PeerMessage {
     /** The primary's {@link Event.LogicalSlotsSeen}. */
     record LogicalSlots(String list) implements PeerMessage {}
 
+    /**
+     * How far the WAL archive has come. A primary repeats it, and so does a former one that has files left. A standby
+     * answers its primary, and says whether it lacks WAL that the archive still needs.
+     */
+    record ArchiveIsAt(Frontier frontier, boolean lacksWal) implements PeerMessage {}
+
     /** The leader prepares a handover that waits for the receiver's replay. Repeated for as long as it does. */
     record CatchUp() implements PeerMessage {}
 

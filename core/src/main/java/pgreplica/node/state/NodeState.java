@@ -2,7 +2,9 @@ package pgreplica.node.state;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.SortedMap;
+import java.util.TreeSet;
 import pgreplica.base.FrozenMap;
 import pgreplica.base.LogPosition;
 import pgreplica.base.NodeId;
@@ -14,8 +16,11 @@ import pgreplica.instance.Gate;
 import pgreplica.instance.InstanceRecord;
 import pgreplica.instance.Observation;
 import pgreplica.node.message.Action;
-import pgreplica.node.message.OtherCluster;
+import pgreplica.node.message.Action.TendArchive;
+import pgreplica.node.message.Event.ArchiveSeen;
 import pgreplica.node.message.Event.LogicalSlotsSeen;
+import pgreplica.node.message.Frontier;
+import pgreplica.node.message.OtherCluster;
 import pgreplica.node.message.PeerMessage.Directive;
 import pgreplica.node.message.Settings;
 import pgreplica.raft.RaftState;
@@ -27,7 +32,7 @@ import pgreplica.raft.RaftState;
 public record NodeState(Settings settings, Xorshift random, RaftState raft, ClusterState cluster, LogPosition applied,
         SortedMap<NodeId, Peer> peers, Gate gate, Fence fence, SortedMap<Long, Waiting> requests, long nextRequestId,
         InstanceRecord instance, Observation observed, PendingOperation operation, Watch server, SyncUse sync,
-        SyncAsked syncAsked, KeptSlots slots, SortedMap<Long, WalQuestion> questions,
+        SyncAsked syncAsked, KeptSlots slots, Archived archive, SortedMap<Long, WalQuestion> questions,
         Leadership leadership, Vacancy vacancy, Syncing syncing, Instructed instructed, Other other,
         Leaving leaving, int patienceMillis, Prepared prepared, Health health, Restarts restarts, Reported reported,
         long looksOftenUntilMillis,
@@ -38,7 +43,7 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
         var base = raft.log().base();
         return new NodeState(settings, random, raft, (ClusterState) base.snapshot(), base.last(), FrozenMap.empty(),
                 Gate.CLOSED, Fence.CLOSED, FrozenMap.empty(), 1, instance, Observation.NOTHING, PendingOperation.NONE,
-                Watch.NONE, SyncUse.NONE, SyncAsked.NONE, KeptSlots.NONE, FrozenMap.empty(),
+                Watch.NONE, SyncUse.NONE, SyncAsked.NONE, KeptSlots.NONE, Archived.NONE, FrozenMap.empty(),
                 Leadership.of(Term.ZERO, Mandate.of(Mandate.Origin.ELECTION)),
                 Vacancy.of(-1), Syncing.NONE, Instructed.NONE, Other.UNKNOWN,
                 new Leaving.Staying(), 0, Prepared.NONE, Health.UNKNOWN, Restarts.NONE, Reported.NONE, 0,
@@ -117,5 +122,72 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
     public record Health(long passedAtMillis, long failingSinceMillis, int graceMillis, long requestedAtMillis,
             int requests) {
         public static final Health UNKNOWN = new Health(0, 0, 0, 0, 0);
+    }
+
+    /**
+     * What a node knows of the WAL archive.
+     *
+     * @param frontiers   for each recent timeline, all that this node and others have said of it
+     * @param seen        the host's last look; empty on a node that has no part in the archive
+     * @param ordered     what the host was last asked for
+     * @param told        what the other nodes were last told, at {@code toldMillis}
+     * @param heardMillis when the primary last told its frontier, or the host first looked
+     * @param sinceMillis on a primary, when it took the archive over; on a standby, when it last knew of no primary
+     * @param lacking     the standbys that have last said that they lack WAL which the archive still needs
+     */
+    public record Archived(SortedMap<Timeline, Frontier> frontiers, Optional<ArchiveSeen> seen,
+            Optional<TendArchive> ordered, Frontier told, long toldMillis, long heardMillis, long sinceMillis,
+            Refusal refusal, List<NodeId> lacking) {
+        public static final Archived NONE = new Archived(FrozenMap.empty(), Optional.empty(), Optional.empty(),
+                Frontier.NONE, 0, 0, 0, Refusal.NONE, List.of());
+
+        /**
+         * The archiver's last failure at an inherited file.
+         *
+         * @param suspect  the file that is given up if it fails again after a success
+         * @param archived how many files the archiver had archived by then
+         * @param verdict  what the host has to do with the file of the last look
+         */
+        public record Refusal(String suspect, long archived, long atMillis, TendArchive.Verdict verdict) {
+            public static final Refusal NONE = new Refusal("", -1, 0, TendArchive.Verdict.NONE);
+        }
+
+        public Archived with(SortedMap<Timeline, Frontier> known) {
+            return new Archived(known, seen, ordered, told, toldMillis, heardMillis, sinceMillis, refusal,
+                    lacking);
+        }
+
+        public Archived with(ArchiveSeen look, Refusal last) {
+            return new Archived(frontiers, Optional.of(look), ordered, told, toldMillis, heardMillis, sinceMillis, last,
+                    lacking);
+        }
+
+        public Archived with(TendArchive order) {
+            return new Archived(frontiers, seen, Optional.of(order), told, toldMillis, heardMillis, sinceMillis,
+                    refusal, lacking);
+        }
+
+        public Archived with(NodeId node, boolean lacksWal) {
+            var nodes = new TreeSet<>(lacking);
+            if (lacksWal) nodes.add(node);
+            else nodes.remove(node);
+            return new Archived(frontiers, seen, ordered, told, toldMillis, heardMillis, sinceMillis, refusal,
+                    List.copyOf(nodes));
+        }
+
+        public Archived toldAt(long nowMillis, Frontier frontier) {
+            return new Archived(frontiers, seen, ordered, frontier, nowMillis, heardMillis, sinceMillis, refusal,
+                    lacking);
+        }
+
+        public Archived heardAt(long nowMillis) {
+            return new Archived(frontiers, seen, ordered, told, toldMillis, nowMillis, sinceMillis, refusal,
+                    lacking);
+        }
+
+        public Archived since(long nowMillis) {
+            return new Archived(frontiers, seen, ordered, told, toldMillis, heardMillis, nowMillis, refusal,
+                    lacking);
+        }
     }
 }

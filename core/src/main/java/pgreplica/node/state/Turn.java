@@ -22,6 +22,7 @@ import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.ServerStart;
 import pgreplica.node.message.Settings;
 import pgreplica.node.state.Leaving.HandingOver;
+import pgreplica.node.state.NodeState.Archived;
 import pgreplica.node.state.NodeState.Fence;
 import pgreplica.node.state.NodeState.Health;
 import pgreplica.node.state.NodeState.Instructed;
@@ -59,6 +60,7 @@ public final class Turn {
     public @Owner("server") SyncUse sync;
     public @Owner("server") SyncAsked syncAsked;
     public @Owner("server") KeptSlots slots;
+    public @Owner("server") Archived archive;
     public @Owner("server") SortedMap<Long, WalQuestion> questions;
 
     public @Owner("leader") Leadership leadership;
@@ -102,6 +104,7 @@ public final class Turn {
         sync = before.sync();
         syncAsked = before.syncAsked();
         slots = before.slots();
+        archive = before.archive();
         questions = before.questions();
         leadership = before.leadership();
         vacancy = before.vacancy();
@@ -120,9 +123,9 @@ public final class Turn {
     public NodeStep done() {
         return new NodeStep(
                 new NodeState(settings, random, raft, cluster, applied, peers, gate, fence, requests, nextRequestId,
-                        instance, observed, operation, server, sync, syncAsked, slots, questions, leadership, vacancy,
-                        syncing, instructed, other, leaving, patienceMillis, prepared, health, restarts, reported,
-                        looksOftenUntilMillis, overload),
+                        instance, observed, operation, server, sync, syncAsked, slots, archive, questions, leadership,
+                        vacancy, syncing, instructed, other, leaving, patienceMillis, prepared, health, restarts,
+                        reported, looksOftenUntilMillis, overload),
                 List.copyOf(actions));
     }
 

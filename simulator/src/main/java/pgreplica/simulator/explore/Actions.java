@@ -37,6 +37,7 @@ final class Actions {
                 };
                 case Action.Log _, Action.Reply _, Action.AllowReplication _, Action.EnsureSlots _, Action.WakeAt _,
                         Action.NoteFloor _, Action.FlushWal _, Action.CompareWal _, Action.ListNodes _,
+                        Action.TendArchive _,
                         Action.ReadFiles _, Action.BypassMistakenFiles _,
                         Action.LookOften _, Action.Remember _, Action.ForUsers _ ->
                     false;
@@ -99,6 +100,7 @@ final class Actions {
             }
             case Action.EnsureSlots _, Action.NoteFloor _, Action.Reply _, Action.Log _, Action.WakeAt _,
                     Action.FlushWal _, Action.CompareWal _, Action.StartAfter _, Action.TryAgain _, Action.ListNodes _,
+                    Action.TendArchive _,
                     Action.ReadFiles _, Action.BypassMistakenFiles _, Action.LookOften _,
                     Action.HurryReplay _, Action.Remember _, Action.ForgetFailure _, Action.ForUsers _ ->
                 {}

@@ -248,6 +248,7 @@ final class Normal {
             case "Reported.verdicts" -> (_, _) -> FrozenMap.empty();
             case "Syncing.lags", "Prepared.logins", "Prepared.triedAt", "NodeStatus.logins" ->
                 (_, _) -> FrozenMap.empty();
+            case "NodeState.archive" -> (value, _) -> value;
             case "KeptSlots.names" -> (_, _) -> List.of();
             case "NodeStatus.state" -> (_, _) -> State.UNKNOWN;
             case "WalReport.voidReason" -> (value, _) -> value.equals("") ? "" : "void";

@@ -54,6 +54,13 @@ enum Net {
                             + "$Trouble)");
         }
     },
+    /** Stories of the WAL archive. */
+    ARCHIVE {
+        @Override
+        List<String> command(Set<String> modules, String rule, Path program, boolean brief) {
+            return List.of("pgreplica.simulator.mutants.TestRun", "pgreplica.simulator.ArchivingTest");
+        }
+    },
     /** The directed searches of whole clusters that would find the mutant's rule missing. */
     EXPLORE {
         @Override

@@ -1,5 +1,6 @@
 package pgreplica.simulator.mutants;
 
+import static org.junit.platform.engine.discovery.DiscoverySelectors.selectClass;
 import static org.junit.platform.engine.discovery.DiscoverySelectors.selectClasspathRoots;
 import static org.junit.platform.engine.discovery.DiscoverySelectors.selectMethod;
 
@@ -18,7 +19,7 @@ import org.junit.platform.launcher.core.LauncherFactory;
 /**
  * Runs JUnit tests up to the first that fails: what a planted bug is caught by.
  *
- * <p>Usage: TestRun [--without CLASS] DIRECTORY... | CLASS#METHOD
+ * <p>Usage: TestRun [--without CLASS] DIRECTORY... | CLASS[#METHOD]
  */
 public final class TestRun implements TestExecutionListener {
     private static volatile String failure = "";
@@ -43,6 +44,8 @@ public final class TestRun implements TestExecutionListener {
                 request.filters(ClassNameFilter.excludeClassNamePatterns(arguments[++i].replace(".", "\\.")));
             } else if (argument.contains("#")) {
                 request.selectors(selectMethod(argument));
+            } else if (argument.startsWith("pgreplica.")) {
+                request.selectors(selectClass(argument));
             } else {
                 request.selectors(selectClasspathRoots(Set.of(Path.of(argument))));
             }
