@@ -151,6 +151,24 @@ tests:
           - {labels: '{alertname="PgReplicaReplayLag"}', value: 1}
           - {labels: '{alertname="PgReplicaWalDiskFills"}', value: 1}
 
+  - name: an archive that fails, also across a failover, and hosts that do not share it
+    interval: 1m
+    input_series:
+      - {series: 'pg_replica_check_problem{job="pg_replica", instance="db1", check="archiving"}', values: '1x2 0x17'}
+      - {series: 'pg_replica_check_problem{job="pg_replica", instance="db1", check="unarchived WAL"}', values: '0x2 1x5 0x11'}
+      - {series: 'pg_replica_check_problem{job="pg_replica", instance="db2", check="shared archive"}', values: '0x11 1x8'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="PgReplicaArchiveFails"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="PgReplicaNeedsBackup"}', value: 1}
+
   - name: a gap in the archive, until a backup is taken
     interval: 1m
     input_series:

@@ -55,6 +55,7 @@ tls:
 backup:
   enabled: false
   # Options of pgBackRest, such as {repo1-type: s3, repo1-retention-full: 2}. A restore uses them, too.
+  # A failing archive fills the volume and stops writes. With {archive-push-queue-max: 4GiB} its WAL is dropped instead.
   options: {}
   # A Secret that is mounted at /etc/pgbackrest/conf.d. Its files *.conf have the options that are secret.
   existingSecret: ""

@@ -58,15 +58,28 @@ groups:
             Make room, repair the archive, or start the node or the slot's reader that is away: check() says which. See
             docs/troubleshooting.md#the-disk-of-pg_wal-fills-up
 
+      - alert: PgReplicaArchiveFails
+        # The backlog moves with the primary, and a former primary reports it in another row.
+        expr: max by (namespace, job) (pg_replica_check_problem{check=~"archiving|unarchived WAL"}) == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }} does not archive its WAL"
+          description: >-
+            The WAL fills the disks of all nodes in turn, and then writes stop. Repair the archive. See
+            docs/backup.md#when-the-archive-fails
+
       - alert: PgReplicaNeedsBackup
-        expr: max by (namespace, job) (pg_replica_check_problem{check="archive gap"}) == 1
+        expr: max by (namespace, job) (pg_replica_check_problem{check=~"archive gap|shared archive"}) == 1
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.job }} needs a new base backup"
           description: >-
-            WAL may be missing or partial in the archive. Take a base backup from the primary. See
+            WAL may be missing or partial in the archive, or each host has its own: check() says which. Then take a base
+            backup from the primary. See
             docs/backup.md#the-archive-after-a-failover
 
       - alert: PgReplicaSlotLost
