@@ -21,15 +21,19 @@
 #include "check/subjects.h"
 #include "fence/fence.h"
 #include "node/worker.h"
+#include "remote/check_connections.h"
 #include "settings/settings.h"
 #include "sql/archived_timelines.h"
-#include "sql/long_writers.h"
 #include "sql/lowering.h"
 #include "sql/user_tables.h"
+#include "state/facts.h"
+#include "state/long_writers.h"
 #include "state/mailbox.h"
 #include "state/node_table.h"
+#include "state/published_tables.h"
 
 #define RESTARTS_WITHIN_MS (24 * 60 * 60 * 1000)
+#define ASK_LIMIT_MS 5000
 
 PG_FUNCTION_INFO_V1(pgr_sql_failover);
 PG_FUNCTION_INFO_V1(pgr_sql_switchover);
@@ -229,12 +233,32 @@ pgr_sql_promote_cluster(PG_FUNCTION_ARGS)
 	return request_within(fcinfo, 2 * PGR_REQUEST_WITHIN_MS, "promote_cluster", n, options);
 }
 
+/* A standby or witness asks the primary for them. */
+static char *
+long_writers_of_primary(void)
+{
+	PgrTable status;
+	PgrQuery query;
+	char *writers;
+	int primary;
+
+	if (!RecoveryInProgress())
+		return pgr_long_writers_here();
+	if (!pgr_table_find("status", &status) || status.n_rows == 0 ||
+		(primary = pgr_node_number(pgr_table_value(&status, 0, "primary"))) < 0 ||
+		!pgr_check_connect(&query, primary, ASK_LIMIT_MS))
+		return "";
+	writers = pgr_fact_find(pgr_query_value(&query, PGR_FACTS_QUERY), PGR_FACT_LONG_WRITERS);
+	pgr_query_close(&query);
+	return writers != NULL ? writers : "";
+}
+
 /* The answer of a dry run.  If it has these words, the primary would switch over. */
 static Datum
 with_long_writers(Datum answer, const char *words)
 {
 	char *said = TextDatumGetCString(answer);
-	char *writers = strstr(said, words) != NULL ? pgr_long_writers_of_primary() : "";
+	char *writers = strstr(said, words) != NULL ? long_writers_of_primary() : "";
 
 	return writers[0] == '\0' ? answer
 							  : CStringGetTextDatum(psprintf("%s; the switchover would end %s", said, writers));

@@ -14,9 +14,9 @@
 #include "utils/guc.h"
 
 #include "settings/settings.h"
-#include "sql/long_writers.h"
 #include "state/extension_files.h"
 #include "state/facts.h"
+#include "state/long_writers.h"
 #include "state/node_table.h"
 #include "state/published_tables.h"
 

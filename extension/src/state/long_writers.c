@@ -1,5 +1,5 @@
 /*
- * sql/long_writers.c
+ * state/long_writers.c
  *		The transactions that a switchover would end, for its dry run.
  *
  * The words have no statement in them, because the caller need not have the right to see it.
@@ -8,21 +8,14 @@
 
 #include "base/compat.h"
 
-#include "access/xlog.h"
 #include "commands/dbcommands.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "utils/timestamp.h"
 
-#include "remote/check_connections.h"
 #include "settings/settings.h"
-#include "sql/long_writers.h"
-#include "state/facts.h"
-#include "state/node_table.h"
-#include "state/published_tables.h"
-
-#define ASK_LIMIT_MS 5000
+#include "state/long_writers.h"
 
 /* 0: it does not write.  CREATE INDEX CONCURRENTLY is several transactions, and mostly has no transaction ID. */
 static TimestampTz
@@ -72,23 +65,4 @@ pgr_long_writers_here(void)
 					readable(get_database_name(oldest->st_databaseid)), oldest->st_appname,
 					(int) ((now - oldest_since) / USECS_PER_SEC),
 					count > 1 ? psprintf(", and %d more", count - 1) : "");
-}
-
-char *
-pgr_long_writers_of_primary(void)
-{
-	PgrTable status;
-	PgrQuery query;
-	char *writers;
-	int primary;
-
-	if (!RecoveryInProgress())
-		return pgr_long_writers_here();
-	if (!pgr_table_find("status", &status) || status.n_rows == 0 ||
-		(primary = pgr_node_number(pgr_table_value(&status, 0, "primary"))) < 0 ||
-		!pgr_check_connect(&query, primary, ASK_LIMIT_MS))
-		return "";
-	writers = pgr_fact_find(pgr_query_value(&query, PGR_FACTS_QUERY), PGR_FACT_LONG_WRITERS);
-	pgr_query_close(&query);
-	return writers != NULL ? writers : "";
 }

@@ -1,5 +1,5 @@
 /*
- * sql/long_writers.h
+ * state/long_writers.h
  *		The transactions that a switchover would end, for its dry run.
  */
 #ifndef PGR_LONG_WRITERS_H
@@ -10,8 +10,5 @@
 
 /* In words, the oldest writing transaction that has been open for longer than handover_patience; or an empty text. */
 extern char *pgr_long_writers_here(void);
-
-/* The same on the primary, which a standby or witness asks for it. */
-extern char *pgr_long_writers_of_primary(void);
 
 #endif /* PGR_LONG_WRITERS_H */
