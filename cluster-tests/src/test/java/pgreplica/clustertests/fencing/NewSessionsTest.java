@@ -91,6 +91,7 @@ class NewSessionsTest {
             assertThat(balanceByJdbc(former, next)).isEqualTo("0");
 
             assertAll(REFUSED, refusedQuestions(former));
+            assertThat(ask(overTcp(former, "boss", "app"), "update account set balance = 1")).isEqualTo("25006");
             assertThat(ask(former.superuser("app"), "table account")).as("an operator").isEqualTo("100");
             assertThat(ask(overTcp(former, "boss", "app"), "call pg_replica.wait_for('" + position + "')"))
                     .isEqualTo("25006");
