@@ -29,8 +29,8 @@ typedef struct PgrFenceShared
 	/* those that a session's synchronous_commit spared, since the start */
 	pg_atomic_uint64 weaker_commits;
 	pg_atomic_uint64 weaker_until; /* a failover can lose one until standbys have confirmed this position */
-	pg_atomic_uint32 commits; /* of sessions that were told to end, and cannot be rolled back */
-	pg_atomic_uint32 crowded; /* half of all sessions wait for standbys that confirm nothing */
+	pg_atomic_uint32 commits;	   /* of sessions that were told to end, and cannot be rolled back */
+	pg_atomic_uint32 crowded;	   /* half of all sessions wait for standbys that confirm nothing */
 
 	/* the fence has been closed since a planned handover */
 	pg_atomic_uint32 handed_over;

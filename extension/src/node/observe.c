@@ -416,9 +416,8 @@ flags_now(const PgrObservation *out)
 		flags |= PGR_FLAG_NO_SESSIONS;
 	if (pgr_log_is_blocked())
 		flags |= PGR_FLAG_LOG_BLOCKED;
-	if (pgr_allow_weaker_commit ||
-		(out->phase == PGR_POSTGRES_PRIMARY &&
-		 pg_atomic_read_u64(&pgr_fence->weaker_until) > WalSndCtl->lsn[SYNC_REP_WAIT_FLUSH]))
+	if (pgr_allow_weaker_commit || (out->phase == PGR_POSTGRES_PRIMARY &&
+									pg_atomic_read_u64(&pgr_fence->weaker_until) > WalSndCtl->lsn[SYNC_REP_WAIT_FLUSH]))
 		flags |= PGR_FLAG_WEAKER_COMMITS;
 	if (pgr_config.restored && (pgr_is_before_start || RecoveryInProgress()))
 		flags |= PGR_FLAG_RESTORED;
