@@ -9,6 +9,7 @@ import asyncio
 import contextlib
 import functools
 import inspect
+import itertools
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
@@ -111,7 +112,7 @@ async def connect(dsn: str | None = None, **kwargs: Any) -> Any:
     login = Login(parameters, settings)
     kwargs["connection_class"] = _mixed(kwargs.get("connection_class", asyncpg.Connection))
     if not login.cluster:
-        connection = await asyncpg.connect(dsn or None, **{**kwargs, **_lists(parameters)})
+        connection = await _connect_past_refusals(dsn or None, {**kwargs, **_lists(parameters)})
         if tcp:
             Socket.of(connection.pg_replica_descriptor).set_timeouts(tcp)
         return connection
@@ -133,6 +134,25 @@ async def connect(dsn: str | None = None, **kwargs: Any) -> Any:
         finally:
             attempt.cancel()
     raise failure or ConnectionError("none of the hosts accepts writes")
+
+
+async def _connect_past_refusals(dsn: str | None, kwargs: dict[str, Any]) -> Any:
+    """asyncpg stops at a node that refuses logins for now. It then chooses again, among the nodes that do not."""
+    try:
+        return await asyncpg.connect(dsn, **kwargs)
+    except asyncpg.CannotConnectNowError:
+        hosts, ports = kwargs.get("host"), kwargs.get("port")
+        if not isinstance(hosts, list):
+            raise
+        admitting = []
+        for host, port in zip(hosts, itertools.cycle(ports or [None])):
+            with contextlib.suppress(*_OF_ONE_HOST):
+                await (await asyncpg.connect(dsn, **{**kwargs, **_ANY_HOST, "host": host, "port": port})).close()
+                admitting.append((host, port))
+        if not admitting:
+            raise
+    lists = {"host": [host for host, _ in admitting], "port": ports and [port for _, port in admitting]}
+    return await asyncpg.connect(dsn, **{**kwargs, **lists})
 
 
 async def _connect_to(

@@ -112,7 +112,7 @@ class Node:
     def __init__(self, cluster, address):
         self.cluster, self.address, self.started = cluster, address, 1_700_000_000_000_000 + next(_numbers)
         self.frozen, self.logins, self.questions, self.cancels, self.sessions = False, 0, 0, 0, set()
-        self.http_listen, self.at_login, self.reads_after = "*:8008", None, 0
+        self.http_listen, self.at_login, self.reads_after, self.refuses = "*:8008", None, 0, False
         # None, "silent", "Patroni", another node that answers in its place, or the bytes of an answer.
         self.http = None
         self.listeners = [_listen(address, self._serve_sql), _listen(address, self._serve_http)]
@@ -180,6 +180,9 @@ class _Session:
         if hook := self.node.at_login:
             self.node.at_login = None
             hook()
+        if self.node.refuses:
+            self.send(b"E", b"SFATAL\0VFATAL\0C57P03\0Mcannot read here yet\0\0")
+            raise EOFError
         self.send(b"R", bytes(4))
         standby = "off" if self.cluster.primary is self.node else "on"
         settings = "server_version=15.0 client_encoding=UTF8 DateStyle=ISO integer_datetimes=on TimeZone=UTC "

@@ -34,6 +34,23 @@ def test_a_full_pool_of_asyncpg_is_whole_after_a_failover(cluster):
     asyncio.run(use())
 
 
+@pytest.mark.parametrize("attributes", ["", "read-write"])
+def test_the_library_gets_past_a_node_that_refuses_logins(cluster, attributes):
+    async def ask():
+        connection = await pg_replica.asyncpg.connect(cluster.url(attributes))
+        try:
+            return await connection.fetchval("SELECT port")
+        finally:
+            await connection.close()
+
+    cluster.promote(1)
+    cluster.nodes[0].refuses = True
+    assert asyncio.run(ask()) == cluster.nodes[1].port
+    for node in cluster.nodes:
+        node.refuses = True
+    pytest.raises(asyncpg.CannotConnectNowError, asyncio.run, ask())
+
+
 def test_a_lost_commit_of_asyncpg_keeps_its_own_error(cluster):
     async def pay():
         connection = await pg_replica.asyncpg.connect(cluster.url())
