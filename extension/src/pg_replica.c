@@ -171,9 +171,9 @@ _PG_init(void)
 	pgr_shutdown_record_init();
 	pgr_recovery_target_init();
 	pgr_fence_init();
+	pgr_unlogged_init(); /* hooks run in reverse order, and this one takes a lock that the fence must allow first */
 	pgr_fence_statements_init();
 	pgr_statement_hints_init();
-	pgr_unlogged_init();
 	pgr_admission_init();
 
 	pgr_findings_init();

@@ -242,6 +242,13 @@ pgr_find_setting(const char *name)
 #define PgrWaitForReplay(lsn, ms) (false)
 #endif
 
+/* The publications that list a table by its name; needs catalog/pg_publication.h. */
+#if PG_VERSION_NUM >= 190000
+#define PgrPublicationsOf(table) GetRelationIncludedPublications(table)
+#else
+#define PgrPublicationsOf(table) GetRelationPublications(table)
+#endif
+
 /* The statement WAIT FOR. */
 #if PG_VERSION_NUM >= 190000
 #define PgrIsWaitForLsn(statement) IsA(statement, WaitStmt)

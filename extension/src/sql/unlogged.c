@@ -6,12 +6,18 @@
  */
 #include "postgres.h"
 
+#include "base/compat.h"
+
+#include "access/xact.h"
 #include "catalog/namespace.h"
+#include "catalog/partition.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_publication.h"
 #include "commands/defrem.h"
 #include "commands/prepare.h"
+#include "commands/tablecmds.h"
 #include "tcop/utility.h"
+#include "utils/lsyscache.h"
 
 #include "base/hot.h"
 #include "base/refuse.h"
@@ -53,43 +59,74 @@ analyzed(ExplainStmt *explain)
 	return it;
 }
 
+/* Whether a publication takes this table and its partitions: by name, by schema, or as a partition itself. */
+static bool
+is_published(Oid table)
+{
+	return PgrPublicationsOf(table) != NIL || GetSchemaPublications(get_rel_namespace(table)) != NIL ||
+		   (get_rel_relispartition(table) && is_published(get_partition_parent(table, true)));
+}
+
 /* PostgreSQL publishes no unlogged table.  A logged one would reach the subscribers, and stop those that lack it. */
 static void
-refuse_if_published(RangeVar *name, Oid schema)
+refuse_if_published(const RangeVar *name, bool is_taken)
 {
-	if (GetAllTablesPublications() != NIL || GetSchemaPublications(schema) != NIL)
+	if (is_taken || GetAllTablesPublications() != NIL)
 		REFUSE(
 			errmsg("unlogged table \"%s\" would be published, because pg_replica.allow_unlogged is off", name->relname),
-			errdetail("It would be logged, and a publication takes all logged tables of its schema."),
+			errdetail("It would be logged, and a publication takes it then."),
 			errhint("Turn that setting on for a table that loses its rows at each restart, or leave out UNLOGGED."));
 }
 
-/* Whether the statement asks for an unlogged relation.  With "change", it asks for a logged one afterwards. */
+static void
+create_logged(Node *creation, RangeVar *name)
+{
+	Oid existing;
+	Oid schema = RangeVarGetAndCheckCreationNamespace(name, NoLock, &existing);
+	Oid parent = InvalidOid;
+
+	if (IsA(creation, CreateStmt) && ((CreateStmt *) creation)->partbound != NULL)
+		parent = RangeVarGetRelid(linitial(((CreateStmt *) creation)->inhRelations), NoLock, true);
+	if (!OidIsValid(existing) && !IsA(creation, CreateSeqStmt))
+		refuse_if_published(name, GetSchemaPublications(schema) != NIL || (OidIsValid(parent) && is_published(parent)));
+	name->relpersistence = RELPERSISTENCE_PERMANENT;
+}
+
+/*
+ * False: PostgreSQL changes nothing, as for a relation that is unlogged already, and so the statement stays as it is.
+ * The lock and the check of the owner are those that the statement begins with.
+ */
+static bool
+keep_logged(AlterTableStmt *alter)
+{
+	Oid relation = XactReadOnly ? InvalidOid : AlterTableLookupRelation(alter, AccessExclusiveLock);
+	ListCell *cell;
+
+	if (OidIsValid(relation) &&
+		(get_rel_persistence(relation) != RELPERSISTENCE_PERMANENT || !RELKIND_HAS_STORAGE(get_rel_relkind(relation))))
+		return false;
+	if (get_rel_relkind(relation) == RELKIND_RELATION)
+		refuse_if_published(alter->relation, is_published(relation));
+	foreach (cell, alter->cmds)
+		if (lfirst_node(AlterTableCmd, cell)->subtype == AT_SetUnLogged)
+			lfirst_node(AlterTableCmd, cell)->subtype = AT_SetLogged;
+	return true;
+}
+
+/* Whether the statement asks for an unlogged relation.  With "change": whether it now asks for a logged one instead. */
 static PGR_HOT bool
 asks_for_unlogged(Node *statement, bool change)
 {
 	Node *it = IsA(statement, ExplainStmt) ? analyzed((ExplainStmt *) statement) : statement;
 	RangeVar *name = created_unlogged(it);
-	bool asks = name != NULL;
 	ListCell *cell;
 
-	if (asks && change)
-	{
-		Oid existing;
-		Oid schema = RangeVarGetAndCheckCreationNamespace(name, NoLock, &existing);
-
-		if (!OidIsValid(existing) && !IsA(it, CreateSeqStmt))
-			refuse_if_published(name, schema);
-		name->relpersistence = RELPERSISTENCE_PERMANENT;
-	}
+	if (name != NULL && change)
+		create_logged(it, name);
 	foreach (cell, IsA(statement, AlterTableStmt) ? ((AlterTableStmt *) statement)->cmds : NIL)
 		if (lfirst_node(AlterTableCmd, cell)->subtype == AT_SetUnLogged)
-		{
-			asks = true;
-			if (change)
-				lfirst_node(AlterTableCmd, cell)->subtype = AT_SetLogged;
-		}
-	return asks;
+			return !change || keep_logged((AlterTableStmt *) statement);
+	return name != NULL;
 }
 
 static PGR_HOT void
@@ -100,9 +137,9 @@ process_utility(PlannedStmt *planned, const char *query, bool read_only_tree, Pr
 	if (asks_for_unlogged(planned->utilityStmt, false) && !pgr_settings_allow_unlogged())
 	{
 		planned = copyObject(planned);
-		(void) asks_for_unlogged(planned->utilityStmt, true);
-		ereport(NOTICE, (errmsg("UNLOGGED is ignored, because pg_replica.allow_unlogged is off"),
-						 errdetail("An unlogged table or sequence would be reset by every restart and failover.")));
+		if (asks_for_unlogged(planned->utilityStmt, true))
+			ereport(NOTICE, (errmsg("UNLOGGED is ignored, because pg_replica.allow_unlogged is off"),
+							 errdetail("An unlogged table or sequence would be reset by every restart and failover.")));
 	}
 	previous_process_utility(planned, query, read_only_tree, context, params, environment, destination, completion);
 }

@@ -25,6 +25,7 @@ class UnloggedTest {
     private static final String SETTING = "pg_replica.allow_unlogged";
     private static final String ALLOW = "set " + SETTING + " = on; ";
     private static final String UNLOGGED = "select count(*) from pg_class where relpersistence = 'u'";
+    private static final String PARTITIONED = "create table e.x (i int) partition by list (i); ";
     private static final List<String> FORMS = List.of(
             "create unlogged table a (i serial primary key, t text); insert into a default values",
             "create unlogged table b as select 1", "select 1 into unlogged c", "create unlogged sequence d",
@@ -53,6 +54,7 @@ class UnloggedTest {
             aCachedStatementFollowsTheSetting(first);
             aDumpIsRestoredAsLogged(first);
             errorsNameTheSetting(first);
+            whatIsUnloggedStaysSo(first);
             assertThat(said(first, "create role u; set role u; " + ALLOW)).contains("permission denied");
 
             first.sql(ALLOW + "create unlogged table child (i int references older); create unlogged sequence alone");
@@ -95,13 +97,32 @@ class UnloggedTest {
                 "create unlogged table x (i int); " + publish + "update x set i = 1",
                 publish + "create unlogged table x ()",
                 "create publication p for tables in schema public; create unlogged table x as select",
+                publish + "create table x (); alter table x set unlogged",
+                "create publication p for tables in schema public; create table x (); alter table x set unlogged",
+                PARTITIONED + "create publication p for table e.x; create unlogged table y partition of e.x default",
+                PARTITIONED + "create publication p for tables in schema e; create table y partition of e.x default;"
+                        + " alter table y set unlogged",
+                PARTITIONED + "create publication p for table e.x; create table y partition of e.x default"
+                        + " partition by list (i); create unlogged table z partition of y default",
                 "prepare x as select 1 into unlogged x; explain analyze execute x")) {
             assertThat(said(node, "begin; " + ALLOW + statement)).as(statement).doesNotContain("ERROR");
             assertThat(said(node, "begin; " + statement)).as(statement).containsSubsequence("ERROR", SETTING);
         }
         assertThat(said(node, "begin; " + publish + "create unlogged table if not exists a ();"
                 + " create unlogged sequence x; explain create unlogged table y as select")).doesNotContain("ERROR");
+        assertThat(said(node, "begin; " + PARTITIONED + "create publication p for table a; alter table b set unlogged;"
+                + " create unlogged table y partition of e.x default; create unlogged table z () inherits (a)"))
+                .as("tables that no publication takes").doesNotContain("ERROR");
+        assertThat(said(node, "begin; create publication p for table a; alter table a set unlogged"))
+                .as("PostgreSQL refuses this, too").contains("ERROR");
         assertThat(said(node, "create unlogged table pg_temp.x ()")).contains("only temporary relations");
+    }
+
+    private static void whatIsUnloggedStaysSo(Node node) {
+        assertThat(said(node, "begin; create publication p for all tables; alter table older set unlogged;"
+                + " alter sequence older_i_seq set unlogged; select string_agg(relpersistence::text, '') from pg_class"
+                + " where relname in ('older', 'older_i_seq'); rollback")).doesNotContain("NOTICE")
+                .endsWith("uu");
     }
 
     @Test
