@@ -26,6 +26,7 @@
 #include "peers/addresses.h"
 #include "peers/auth.h"
 #include "remote/other_cluster.h"
+#include "receiver/dropped_database.h"
 #include "receiver/failover_slots.h"
 #include "receiver/gate.h"
 #include "receiver/hold.h"
@@ -166,6 +167,7 @@ _PG_init(void)
 	pgr_incomplete_record_init();
 	pgr_replay_init();
 	pgr_hold_init();
+	pgr_dropped_database_init();
 	pgr_stuck_replay_init();
 	pgr_former_limits_init();
 	pgr_shutdown_record_init();
