@@ -18,12 +18,16 @@
 #include "access/transam.h"
 #include "access/xact.h"
 #include "access/xlog.h"
+#include "catalog/pg_subscription_rel.h"
 #include "catalog/pg_user_mapping_d.h"
 #include "executor/instrument.h"
 #include "miscadmin.h"
+#include "replication/logicalworker.h"
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
 #include "replication/walsender_private.h"
+#include "replication/worker_internal.h"
+#include "storage/ipc.h"
 #include "storage/lock.h"
 #include "utils/guc.h"
 
@@ -60,17 +64,37 @@ is_weaker(void)
 }
 
 /*
+ * Whether this process applies a transaction that its publisher sends again after a failover (subscription.c).  The
+ * other commits of a worker that copies a table note which slot it has at the publisher.
+ */
+static bool
+comes_again(void)
+{
+	return IsLogicalWorker() && (!am_tablesync_worker() || MyLogicalRepWorker->relstate == SUBREL_STATE_CATCHUP);
+}
+
+/*
+ * No failover can take anything away with these commits.  A session that exits only drops its temporary tables, and
+ * would ignore every signal while it waited.
+ */
+static bool
+needs_no_standby(void)
+{
+	return proc_exit_inprogress || comes_again();
+}
+
+/*
  * strengthen
- *		With GUC_ACTION_LOCAL for this transaction only, as SET LOCAL would: the
- *		session's own value is back when it ends, also when it was itself set in
- *		here.  Autovacuum chose to wait for nobody, and nobody waits for its
- *		answer.
+ *		For this transaction only, as SET LOCAL would: the session's own value is
+ *		back when it ends, also when it was itself set in here.  Autovacuum chose
+ *		to wait for nobody, and nobody waits for its answer.
  */
 static PGR_HOT void
-strengthen(GucAction action)
+strengthen(void)
 {
-	if (quorum_decides() && is_weaker() && !pgr_allow_weaker_commit && !PgrAmAutovacuum())
-		(void) set_config_option("synchronous_commit", "on", PGC_USERSET, PGC_S_SESSION, action, true, 0, false);
+	if (quorum_decides() && is_weaker() && !pgr_allow_weaker_commit && !PgrAmAutovacuum() && !needs_no_standby())
+		(void) set_config_option("synchronous_commit", "on", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_LOCAL, true, 0,
+								 false);
 }
 
 /*
@@ -112,7 +136,7 @@ pgr_commit_begins(bool prepare)
 void
 pgr_commit_prepared_begins(void)
 {
-	strengthen(GUC_ACTION_LOCAL);
+	strengthen();
 	hold_on(true);
 }
 
@@ -247,6 +271,8 @@ count_weaker_commit(void)
 static PGR_HOT bool
 must_be_confirmed(void)
 {
+	if (is_weaker() && needs_no_standby())
+		return false;
 	pg_memory_barrier();
 	if (quorum_decides())
 	{
@@ -265,27 +291,6 @@ pgr_commit_is_confirmed(bool prepare)
 	if (WalSndCtl == NULL || (!prepare && !has_written() && !ended_prepared) || !must_be_confirmed())
 		return true;
 	return prepare ? prepare_is_confirmed() : commit_is_confirmed();
-}
-
-/*
- * pgr_commit_worker_begins
- *		A subscription's worker has a synchronous_commit of its own, off unless
- *		told otherwise, and runs COMMIT PREPARED without a look of ours before.
- *		So it keeps the stronger one between its transactions.  That hides the
- *		subscription's value, which is put back here whenever a setting changes.
- */
-void
-pgr_commit_worker_begins(const char *own_setting)
-{
-	static char own_before[NAMEDATALEN] = "";
-	static bool was_free = false;
-	bool is_free = !quorum_decides() || pgr_allow_weaker_commit;
-
-	if (is_free != was_free || strcmp(own_setting, own_before) != 0)
-		SetConfigOption("synchronous_commit", own_setting, PGC_USERSET, PGC_S_SESSION);
-	was_free = is_free;
-	strlcpy(own_before, own_setting, sizeof(own_before));
-	strengthen(GUC_ACTION_SET);
 }
 
 /* Have they all that was written here up to "end", if they must? */

@@ -143,7 +143,6 @@ extern bool pgr_commit_is_confirmed(bool prepare);
 extern void pgr_commit_forget(void);
 
 /* The same for a subscription's worker, which commits and answers in its own way. */
-extern void pgr_commit_worker_begins(const char *own_setting);
 extern bool pgr_commit_reached_standbys(XLogRecPtr end);
 extern bool pgr_commit_may_be_weaker(void);
 

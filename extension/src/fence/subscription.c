@@ -2,13 +2,13 @@
  * fence/subscription.c
  *		Fences the changes that a subscription of this server applies, and the positions that it reports.
  *
- * Its worker is a client that writes, and its publisher sends nothing again
- * that was reported as flushed.  But the looks of fence/fence.c are not enough here:
- * COMMIT PREPARED comes without a statement and without an xid, and the
- * successor of a worker that was ended while it waited for a standby reports
- * what is on this disk.  So the worker is held where all passes: it receives
- * nothing while the fence is closed, and reports nothing before the standbys
- * have what is here.
+ * Its worker commits as in PostgreSQL, by default without waiting for the disk or
+ * for a standby.  The publisher sends again whatever was not reported as flushed.
+ * So a position is reported only when the standbys have the commits before it,
+ * and a failover is to a subscription what a crash is on a single server.
+ *
+ * The worker receives nothing while the fence is closed.  The looks of fence.c are
+ * not enough, because COMMIT PREPARED comes without a statement and without an xid.
  */
 #include "postgres.h"
 
@@ -23,10 +23,13 @@
 #include "replication/worker_internal.h"
 
 #include "base/bytes.h"
+#include "base/clock.h"
 #include "base/hot.h"
 #include "fence/fence.h"
+#include "wal/wal_position.h"
 
 #define POLL_MS 5
+#define LONGEST_POLL_MS 100
 
 /* Between two attempts at what fails. */
 #define ATTEMPT_MS 5000
@@ -34,18 +37,38 @@
 /* A standby status update of the replication protocol. */
 #define REPORT_SIZE 34
 #define REPORT_FLUSHED_AT 9
+#define REPORT_ASKS_AT 33
 
 static WalReceiverFunctionsType original;
+
+/* A position of the publisher, and the end of the local WAL that holds the commits before it. */
+typedef struct Applied
+{
+	XLogRecPtr position;
+	XLogRecPtr needs;
+	int64 since_ms;
+} Applied;
+
+/* The last report of the worker, what it said, and the part of that which the publisher was told. */
+static uint8 report[REPORT_SIZE];
+static Applied latest;
+static XLogRecPtr reported = InvalidXLogRecPtr;
+
+static uint32
+wait_event(void)
+{
+	static uint32 event = 0;
+
+	if (event == 0)
+		event = WaitEventExtensionNew("PgReplicaSubscription");
+	return event;
+}
 
 /* The latch stays as it is: the worker has more to do when it is set. */
 static void
 pause_a_moment(void)
 {
-	static uint32 wait_event = 0;
-
-	if (wait_event == 0)
-		wait_event = WaitEventExtensionNew("PgReplicaSubscription");
-	(void) WaitLatch(NULL, WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS, wait_event);
+	(void) WaitLatch(NULL, WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS, wait_event());
 	CHECK_FOR_INTERRUPTS();
 }
 
@@ -96,61 +119,103 @@ send_report(WalReceiverConn *conn, const char *buffer, int nbytes)
 	PG_END_TRY();
 }
 
-static int
-watched_receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
-{
-	if (IsLogicalWorker())
-	{
-		while (!pgr_fence_is_open())
-			pause_a_moment();
-		pgr_commit_worker_begins(MySubscription->synccommit);
-	}
-	return receive(conn, buffer, wait_fd);
-}
-
-/*
- * flushed_on_standbys
- *		With allow_weaker_commit the worker waits for nobody.  It then repeats an
- *		earlier position, so that the publisher keeps what a failover can lose.
- */
+/* The standbys may never have the latest position of a busy worker, so an earlier one is waited for, too. */
 static XLogRecPtr
-flushed_on_standbys(XLogRecPtr flushed, XLogRecPtr here)
+flushed_on_standbys(void)
 {
 	static XLogRecPtr safe = InvalidXLogRecPtr;
-	static XLogRecPtr next = InvalidXLogRecPtr;
-	static XLogRecPtr next_needs = InvalidXLogRecPtr;
+	static Applied awaited;
 
-	if (pgr_commit_reached_standbys(next_needs))
+	if (pgr_commit_reached_standbys(awaited.needs))
 	{
-		safe = next;
-		next = flushed;
-		next_needs = here;
+		safe = Max(safe, awaited.position);
+		awaited = latest;
 	}
-	if (pgr_commit_reached_standbys(here))
-		safe = next = flushed;
+	if (pgr_commit_reached_standbys(latest.needs))
+		safe = latest.position;
 	return safe;
+}
+
+/* The fence last, as behind a commit. */
+static void
+report_flush(WalReceiverConn *conn, XLogRecPtr flushed)
+{
+	while (!pgr_fence_is_open())
+		pause_a_moment();
+	reported = flushed;
+	pgr_store_u64(report + REPORT_FLUSHED_AT, flushed);
+	send_report(conn, (const char *) report, REPORT_SIZE);
+	report[REPORT_ASKS_AT] = false;
+}
+
+/* PostgreSQL takes the position for reported, and would sleep.  The latch brings it back to watched_receive(). */
+static void
+come_back_for_the_rest(void)
+{
+	if (reported < latest.position)
+		SetLatch(MyLatch);
 }
 
 static void
 watched_send(WalReceiverConn *conn, const char *buffer, int nbytes)
 {
-	uint8 report[REPORT_SIZE];
-
-	if (IsLogicalWorker())
+	if (!IsLogicalWorker() || nbytes != REPORT_SIZE || buffer[0] != 'r')
 	{
-		XLogRecPtr here = GetFlushRecPtr(NULL);
-
-		/* The fence last, as behind a commit. */
-		while (!(pgr_commit_may_be_weaker() || pgr_commit_reached_standbys(here)) || !pgr_fence_is_open())
-			pause_a_moment();
-		if (nbytes == REPORT_SIZE && buffer[0] == 'r')
-		{
-			buffer = memcpy(report, buffer, REPORT_SIZE);
-			pgr_store_u64(report + REPORT_FLUSHED_AT,
-						  flushed_on_standbys(pgr_load_u64(report + REPORT_FLUSHED_AT), here));
-		}
+		send_report(conn, buffer, nbytes);
+		return;
 	}
-	send_report(conn, buffer, nbytes);
+	/* A new worker reports as flushed all that its predecessor has committed. */
+	if (report[0] == '\0')
+		XLogFlush(pgr_wal_written());
+	memcpy(report, buffer, REPORT_SIZE);
+	if (pgr_load_u64(report + REPORT_FLUSHED_AT) != latest.position)
+		latest = (Applied){pgr_load_u64(report + REPORT_FLUSHED_AT), GetFlushRecPtr(NULL), pgr_now_ms()};
+	report_flush(conn, flushed_on_standbys());
+	come_back_for_the_rest();
+}
+
+/* The worker has nothing to apply.  It waits for the standbys only as long as that is so. */
+static void
+report_the_rest(WalReceiverConn *conn, pgsocket publisher)
+{
+	if (flushed_on_standbys() == reported)
+		(void) WaitLatchOrSocket(MyLatch, WL_LATCH_SET | WL_SOCKET_READABLE | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
+								 publisher, Min((pgr_now_ms() - latest.since_ms) / 8 + 1, LONGEST_POLL_MS),
+								 wait_event());
+	if (flushed_on_standbys() > reported)
+		report_flush(conn, flushed_on_standbys());
+	come_back_for_the_rest();
+}
+
+static int
+watched_receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
+{
+	int length;
+
+	while (IsLogicalWorker() && !pgr_fence_is_open())
+		pause_a_moment();
+	length = receive(conn, buffer, wait_fd);
+	if (length == 0 && reported < latest.position)
+		report_the_rest(conn, *wait_fd);
+	return length;
+}
+
+/*
+ * A worker that has copied a table drops its slot next, and after that nothing comes again.  So the standbys must have
+ * all that it has applied.
+ */
+static void
+watched_endstreaming(WalReceiverConn *conn, TimeLineID *next_timeline)
+{
+	if (IsLogicalWorker() && am_tablesync_worker())
+	{
+		XLogRecPtr end = pgr_wal_written();
+
+		XLogFlush(end);
+		while (!pgr_commit_reached_standbys(end) || !pgr_fence_is_open())
+			pause_a_moment();
+	}
+	(original.walrcv_endstreaming)(conn, next_timeline);
 }
 
 /*
@@ -176,4 +241,5 @@ pgr_fence_subscription_init(void)
 	/* In place, because a minor release of PostgreSQL may append members. */
 	WalReceiverFunctions->walrcv_receive = watched_receive;
 	WalReceiverFunctions->walrcv_send = watched_send;
+	WalReceiverFunctions->walrcv_endstreaming = watched_endstreaming;
 }

@@ -7,7 +7,9 @@ import static pgreplica.clustertests.support.Guarantee.P2;
 import static pgreplica.clustertests.support.Guarantee.P3;
 import static pgreplica.harness.Await.LIMIT;
 
+import java.io.IOException;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
@@ -19,6 +21,8 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.NodeStatus;
+import pgreplica.harness.wire.Session;
+import pgreplica.harness.wire.SqlFailure;
 
 /** The cluster subscribes to a server outside: what its worker has reported as flushed is not sent again. */
 @Tag("cluster")
@@ -56,14 +60,16 @@ class SubscriptionTest {
 
             Quorums.reconfigure(cluster, Map.of("pg_replica.sync_mode", "quorum"));
             Quorums.awaitOneMind(cluster, 1, cluster.others(primary));
+            primary.sql("select pg_replica.pause()");
             prepare(publisher, primary, 2);
             cluster.others(primary).forEach(Quorums::stopReceiving);
             position = commit(publisher, 2);
-            awaitWorker(primary, "waits for a standby", "wait_event = 'SyncRep'");
-            assertThat(rows(primary)).as("seen by others").isEqualTo("1");
-            // The next one finds the commit on this disk, and nothing left to do.
-            primary.sql("select pg_terminate_backend(pid)" + WORKER);
-            awaitWorker(primary, "does not report", "wait_event_type = 'Extension'");
+            awaitRows(primary, 2);
+            // The next worker finds the commit on this disk, and nothing left to do.
+            var worker = primary.sql("select pid" + WORKER).single();
+            primary.sql("select pg_terminate_backend(" + worker + ")");
+            awaitWorker(primary, "starts again", "pid <> " + worker);
+            awaitReceived(publisher, position);
             assertThat(isReported(publisher, position)).as("reported").isFalse();
             cluster.others(primary).forEach(Quorums::thaw);
             awaitReported(publisher, position);
@@ -97,73 +103,122 @@ class SubscriptionTest {
         }
     }
 
-    /** The worker has PostgreSQL's default for a subscription, synchronous_commit = off, and is never restarted. */
     @Test
     @Guards(P3)
-    void aRunningWorkerFollowsTheSettings() {
-        try (var cluster = Cluster.of(3).syncMode("quorum").start();
+    void aSubscriptionKeepsItsOwnSynchronousCommit() {
+        try (var cluster = Cluster.of(3).start();
                 var outside = Cluster.of(1).plain().set("wal_level", "logical").start()) {
-            var primary = cluster.awaitPrimary();
+            var primary = cluster.awaitWhole().awaitPrimary();
             var publisher = outside.nodes().getFirst();
-            subscribe(primary, publisher, outside.uri(), "enabled = true");
-            publisher.sql(DATABASE, "insert into t values (1)");
-            awaitRows(primary, 1);
-            var worker = primary.sql("select pid" + WORKER).single();
+            subscribe(primary, publisher, outside.uri(), "synchronous_commit = on");
             // Otherwise a primary whose standbys confirm nothing is replaced.
             primary.sql("select pg_replica.pause()");
+            awaitReported(publisher, insert(publisher, 1));
 
-            primary.sql("call pg_replica.set('pg_replica.allow_weaker_commit', 'on')");
             cluster.others(primary).forEach(Quorums::stopReceiving);
-            publisher.sql(DATABASE, "insert into t values (2)");
-            awaitRows(primary, 2);
-            cluster.others(primary).forEach(Quorums::thaw);
-
-            primary.sql("call pg_replica.set('pg_replica.allow_weaker_commit', 'off')");
-            publisher.sql(DATABASE, "insert into t values (3)");
-            awaitRows(primary, 3);
-            cluster.others(primary).forEach(Quorums::stopReceiving);
-            var position = insert(publisher, 4);
-            awaitWorker(primary, "waits for a standby",
-                    "wait_event in ('SyncRep', 'PgReplicaSubscription', 'Extension')");
-            assertThat(rows(primary)).isEqualTo("3");
+            var position = insert(publisher, 2);
+            awaitWorker(primary, "waits for a standby", "wait_event = 'SyncRep'");
+            assertThat(rows(primary)).isEqualTo("1");
             assertThat(isReported(publisher, position)).as("reported").isFalse();
             cluster.others(primary).forEach(Quorums::thaw);
-            awaitRows(primary, 4);
-            assertThat(primary.sql("select pid" + WORKER).single()).isEqualTo(worker);
+            awaitReported(publisher, position);
+            assertThat(rows(primary)).isEqualTo("2");
         }
     }
 
+    /** Neither side repeats a message by itself. The frozen WAL writer leaves the worker's commit in memory. */
     @Test
     @Guards(P3)
+    @Tag("essential")
+    @Tag("not-five")
+    @Tag("not-witness")
     void aWorkerThatWaitsForNobodyLosesNoRow() {
-        try (var cluster = Cluster.of(3).set("pg_replica.allow_weaker_commit", "on").start();
-                var outside = Cluster.of(1).plain().set("wal_level", "logical").start()) {
+        try (var cluster = Cluster.of(3).set("wal_receiver_status_interval", "1h").set("wal_receiver_timeout", "1h")
+                .set("max_prepared_transactions", "10").start();
+                var outside = Cluster.of(1).plain().set("wal_level", "logical").set("wal_sender_timeout", "1h")
+                        .set("logical_decoding_work_mem", "64kB").set("max_prepared_transactions", "10").start()) {
             var former = cluster.awaitWhole().awaitPrimary();
             var standbys = cluster.others(former);
             var publisher = outside.nodes().getFirst();
-            subscribe(former, publisher, outside.uri(), "enabled = true");
+            subscribe(former, publisher, outside.uri(),
+                    "two_phase = true, streaming = " + (Cluster.of(1).majorVersion() >= 16 ? "parallel" : "on"));
             awaitReported(publisher, insert(publisher, 1));
             former.sql("select pg_replica.pause()");
 
             standbys.forEach(Quorums::stopReceiving);
             var position = insert(publisher, 2);
             awaitRows(former, 2);
-            var applied = former.sql("select pg_current_wal_insert_lsn()").single();
-            Await.condition("the row is on the primary's disk", LIMIT,
-                    () -> former.sql("select pg_current_wal_flush_lsn() >= '" + applied + "'").single().equals("t"),
-                    former::describe);
-            var later = insert(publisher, 3);
-            Await.condition("a report since then", LIMIT, () -> publisher
-                    .sql("select bool_or(write_lsn >= '" + later + "') from pg_stat_replication").single().equals("t"),
-                    publisher::log);
+            awaitFlushed(former);
+            awaitWorker(former, "waits for the standbys to report", "wait_event_type = 'Extension'");
+            assertThat(isReported(publisher, position)).as("reported").isFalse();
+            standbys.forEach(Quorums::thaw);
+            awaitReported(publisher, position);
+            assertThat(former.sql("select weaker_commits from pg_replica.status()").single()).isEqualTo("0");
+
+            standbys.forEach(Quorums::stopReceiving);
+            former.freezeTitled("walwriter");
+            position = insert(publisher, 3);
+            awaitRows(former, 3);
+            var worker = former.sql("select pid" + WORKER).single();
+            former.sql("select pg_terminate_backend(" + worker + ")");
+            awaitWorker(former, "starts again", "pid <> " + worker);
+            awaitReceived(publisher, position);
+            assertThat(isReported(publisher, position)).as("reported by the next worker").isFalse();
+            Quorums.thaw(former);
+
+            // These are streamed while they are open, and prepared.
+            publisher.sql(DATABASE, "insert into t select generate_series(4, 3000)");
+            prepare(publisher, former, 3001);
+            var last = commit(publisher, 3001);
+            awaitRows(former, 3001);
+            awaitFlushed(former);
+            awaitReceived(publisher, last);
             assertThat(isReported(publisher, position)).as("reported").isFalse();
 
             former.sql("select pg_replica.resume()");
             former.kill();
             standbys.forEach(Node::kill);
             standbys.forEach(Node::start);
-            awaitRows(cluster.awaitPrimaryOtherThan(former), 3);
-            awaitReported(publisher, later);
+            var next = cluster.awaitPrimaryOtherThan(former);
+            awaitReported(publisher, last);
+            assertThat(next.sql(DATABASE, "select count(*), count(distinct i) from t").values())
+                    .containsExactly(List.of("3001", "3001"));
+        }
+    }
+
+    /** Locks hold the table's worker up: in its copy, and then at the first row that the publisher wrote meanwhile. */
+    @Test
+    @Guards(P3)
+    void theSlotOfATablesCopyStaysUntilTheStandbysHaveItsRows() throws IOException, SqlFailure {
+        try (var cluster = Cluster.of(3).start();
+                var outside = Cluster.of(1).plain().set("wal_level", "logical").start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var publisher = outside.nodes().getFirst();
+            subscribe(primary, publisher, outside.uri(), "enabled = true");
+            primary.sql("select pg_replica.pause()");
+            publisher.sql(DATABASE, "create table copied as select 1 i; grant select on copied to app");
+            primary.sql(DATABASE, """
+                    create table copied (i int);
+                    create function stall() returns trigger language plpgsql
+                        as 'begin perform pg_advisory_xact_lock(new.i); return new; end';
+                    create trigger stall before insert on copied for each row execute function stall();
+                    alter table copied enable always trigger stall""");
+            try (var locks = Session.open(primary.superuser(DATABASE), LIMIT)) {
+                locks.query("select pg_advisory_lock(1), pg_advisory_lock(2)", LIMIT);
+                primary.sql(DATABASE, "alter subscription everything refresh publication");
+                awaitWorker(primary, "copies the first row", "wait_event = 'advisory'");
+                publisher.sql(DATABASE, "insert into copied values (2)");
+                publisher.sql(DATABASE, "insert into copied values (3)");
+                awaitReported(publisher, insert(publisher, 1));
+                locks.query("select pg_advisory_unlock(1)", LIMIT);
+                await(primary, "select count(*) = 1 from pg_locks where objid = 2 and not granted");
+                cluster.others(primary).forEach(Quorums::stopReceiving);
+            }
+            await(primary, "select count(*) = 3 from copied");
+            Await.staysTrue("the publisher has both slots", WATCH,
+                    () -> publisher.sql("table pg_replication_slots").values().size() == 2, publisher::log);
+            cluster.others(primary).forEach(Quorums::thaw);
+            await(primary, "select bool_and(srsubstate in ('s', 'r')) from pg_subscription_rel");
         }
     }
 
@@ -222,8 +277,23 @@ class SubscriptionTest {
     }
 
     private static boolean isReported(Node publisher, String position) {
-        return publisher.sql("select confirmed_flush_lsn >= '" + position + "' from pg_replication_slots").single()
-                .equals("t");
+        return publisher.sql("select confirmed_flush_lsn >= '" + position
+                + "' from pg_replication_slots where slot_name = 'everything'").single().equals("t");
+    }
+
+    /** Waits for a report that the worker has received all up to this position. */
+    private static void awaitReceived(Node publisher, String position) {
+        await(publisher, "select count(*) = 1 from pg_stat_replication where write_lsn >= '" + position + "'");
+    }
+
+    private static void awaitFlushed(Node primary) {
+        await(primary, "select pg_current_wal_flush_lsn() >= '"
+                + primary.sql("select pg_current_wal_insert_lsn()").single() + "'");
+    }
+
+    private static void await(Node node, String query) {
+        Await.condition(node + ": " + query, LIMIT, () -> node.sql(DATABASE, query).single().equals("t"),
+                node::describe);
     }
 
     private static void awaitRows(Node primary, int count) {
