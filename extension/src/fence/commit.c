@@ -126,7 +126,9 @@ hold_on(bool writes)
 PGR_HOT void
 pgr_commit_begins(bool prepare)
 {
-	strengthen(GUC_ACTION_LOCAL);
+	if (proc_exit_inprogress && quorum_decides())
+		synchronous_commit = Min(synchronous_commit, SYNCHRONOUS_COMMIT_LOCAL_FLUSH);
+	strengthen();
 	had_written = XactLastRecEnd != InvalidXLogRecPtr;
 	records_before = pgWalUsage.wal_records;
 	if (!prepare)

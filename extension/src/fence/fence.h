@@ -32,6 +32,9 @@ typedef struct PgrFenceShared
 	pg_atomic_uint32 commits;	   /* of sessions that were told to end, and cannot be rolled back */
 	pg_atomic_uint32 crowded;	   /* half of all sessions wait for standbys that confirm nothing */
 
+	/* a fast shutdown goes on without the confirmation of the commits that wait */
+	pg_atomic_uint32 left_commits;
+
 	/* the fence has been closed since a planned handover */
 	pg_atomic_uint32 handed_over;
 
@@ -155,6 +158,9 @@ extern void pgr_wait_remove_callback(void);
 extern void pgr_wait_ends(void);
 extern bool pgr_wait_has_hung_up(void);
 extern bool pgr_commits_wait(void);
+
+/* restart/restart.c says how long such a wait may sleep in a fast shutdown.  0: it may end.  Negative: none runs. */
+extern long (*pgr_wait_in_shutdown)(void);
 
 /* For the node worker of a primary, several times in an election timeout. */
 extern void pgr_wait_look(void);

@@ -12,9 +12,9 @@
  * SyncRepWaitForLSN() raises a WARNING before it leaves the queue of waiting
  * commits.  The wait goes on in an error context callback of that WARNING.
  *
- * A fast shutdown waits with it for a while (restart/restart.c), and is then an
- * immediate one: what waited is recovered at the next start, out of sight
- * until a quorum has it.
+ * In a fast shutdown the wait ends when no session is left that could see the
+ * commit (restart/restart.c).  After the next start it stays out of sight until
+ * a quorum has it (reads.c).
  *
  * A postmaster that is killed ends the wait as ever; then nobody can connect
  * to this server any more.
@@ -30,7 +30,6 @@
 #include "postmaster/postmaster.h"
 #include "replication/syncrep.h"
 #include "replication/walsender_private.h"
-#include "storage/ipc.h"
 #include "storage/proc.h"
 #include "tcop/pquery.h"
 #include "utils/guc.h"
@@ -65,6 +64,8 @@ static struct
 
 static emit_log_hook_type usual_log_hook = NULL;
 
+long (*pgr_wait_in_shutdown)(void) = NULL;
+
 /* The log hook for one message: the WARNING that the wait was canceled, which has become untrue. */
 static void
 drop_warning(ErrorData *warning)
@@ -74,15 +75,7 @@ drop_warning(ErrorData *warning)
 	warning->output_to_client = false;
 }
 
-static void
-count_as_ending(void)
-{
-	if (!commit.counted)
-		pg_atomic_fetch_add_u32(&pgr_fence->commits, 1);
-	commit.counted = true;
-}
-
-/* False: the postmaster is gone. */
+/* False: the postmaster is gone, or a shutdown has left nobody who could see the commit. */
 static bool
 wait_for_standbys(void)
 {
@@ -91,7 +84,6 @@ wait_for_standbys(void)
 	for (;;)
 	{
 		int64 left_ms = hang_up_ms - pgr_now_ms();
-		int events = WL_LATCH_SET | WL_POSTMASTER_DEATH | (left_ms > 0 ? WL_TIMEOUT : 0);
 
 		ResetLatch(MyLatch);
 		if (MyProc->syncRepState == SYNC_REP_WAIT_COMPLETE)
@@ -101,7 +93,11 @@ wait_for_standbys(void)
 			(void) shutdown(MyProcPort->sock, SHUT_RDWR);
 			commit.hung_up = true;
 		}
-		if (WaitLatch(MyLatch, events, left_ms, WAIT_EVENT_SYNC_REP) & WL_POSTMASTER_DEATH)
+		if (commit.hung_up && (left_ms = pgr_wait_in_shutdown()) == 0)
+			return false;
+		if (WaitLatch(MyLatch, WL_LATCH_SET | WL_POSTMASTER_DEATH | (left_ms > 0 ? WL_TIMEOUT : 0), left_ms,
+					  WAIT_EVENT_SYNC_REP) &
+			WL_POSTMASTER_DEATH)
 			return false;
 	}
 }
@@ -114,7 +110,9 @@ keep_waiting(void *unused)
 		(geterrcode() != ERRCODE_WARNING && geterrcode() != ERRCODE_ADMIN_SHUTDOWN))
 		return;
 	commit.canceled = true;
-	count_as_ending();
+	if (!commit.counted)
+		pg_atomic_fetch_add_u32(&pgr_fence->commits, 1);
+	commit.counted = true;
 	if (!wait_for_standbys())
 		return;
 	usual_log_hook = emit_log_hook;
@@ -143,10 +141,6 @@ pgr_wait_begins(bool writes)
 		commit.log_level = LOG_LEVEL;
 		LOG_LEVEL = WARNING;
 	}
-
-	/* A session that drops its temporary tables at its exit ignores signals. */
-	if (writes && proc_exit_inprogress)
-		count_as_ending();
 }
 
 /* After an ERROR, Postgres has unwound the stack of callbacks already. */

@@ -17,6 +17,7 @@
 #include "access/xlog.h"
 #include "libpq/pqsignal.h"
 #include "miscadmin.h"
+#include "replication/syncrep.h"
 #include "storage/ipc.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"
@@ -37,6 +38,10 @@
 
 /* The core bounds how long a stop is held back.  This is for a voting loop that is stuck. */
 #define SILENCE_LIMIT_MS 7000
+
+/* A fast shutdown gives the standbys this long to confirm.  If they do, logical readers still get all changes. */
+#define COMMIT_PATIENCE_MS 500
+#define COMMIT_LOOK_MS 50
 
 void (*pgr_restart_before_exec)(void) = NULL;
 
@@ -189,8 +194,9 @@ may_wait_for_archiver(void)
 
 /*
  * A fast shutdown waits for ever for a process that is stopped or stuck, so ours
- * becomes an immediate one.  An operator's does so only if commits wait for a
- * standby: to end their wait would make them visible.
+ * becomes an immediate one.  An operator's does so only if commits still wait for
+ * a standby, because a session that could see them does not end.  That session
+ * may be waiting for one of their locks.
  */
 static void
 on_fast_limit(int signal_number, siginfo_t *info, void *context)
@@ -271,6 +277,60 @@ restart_at_exit(int code, Datum argument)
 	pgr_restart_exec();
 }
 
+/*
+ * Sessions of clients, and whoever else works in a database.  Before 17 an
+ * entry that nobody uses any more still shows its last process, so only those
+ * in the proc array count.
+ */
+static bool
+is_session(PGPROC *proc)
+{
+	pid_t pid = proc->pid;
+
+	return pid != 0 && pid != MyProcPid && proc->databaseId != InvalidOid && BackendPidGetProc(pid) == proc;
+}
+
+/*
+ * Ends the processes that could see a commit, and returns whether there were any.  A client's backend whose own commit
+ * waits has been told to end, and runs no other statement.  A WAL sender with a database can run SQL, and the
+ * postmaster would end it only after the backends.
+ */
+static bool
+end_possible_readers(void)
+{
+	bool found = false;
+
+	for (int i = 0; i < MaxBackends; i++)
+	{
+		PGPROC *proc = &ProcGlobal->allProcs[i];
+		pid_t pid = proc->pid;
+
+		if (pid == 0 || (i < MaxConnections && proc->syncRepState == SYNC_REP_WAITING) || !is_session(proc))
+			continue;
+		found = true;
+		(void) kill(pid, SIGTERM);
+	}
+	return found;
+}
+
+/* In a backend whose commit waits for standbys.  The first one that finds no reader left frees all others, too. */
+static long
+wait_in_shutdown(void)
+{
+	static int64 leave_ms = 0;
+
+	if (!pgr_restart_server_is_stopping())
+		return -1;
+	if (leave_ms == 0)
+		leave_ms = pgr_now_ms() + COMMIT_PATIENCE_MS;
+	if (pg_atomic_read_u32(&pgr_fence->left_commits) == 0 && (pgr_now_ms() < leave_ms || end_possible_readers()))
+		return COMMIT_LOOK_MS;
+	if (pg_atomic_exchange_u32(&pgr_fence->left_commits, 1) == 0)
+		ereport(LOG, (errmsg("pg_replica shuts down without the confirmation of commits that wait for standbys"),
+					  errdetail("Their clients got no answer. Nobody sees them before enough standbys have them.")));
+	return 0;
+}
+
 void
 pgr_restart_init(void)
 {
@@ -278,6 +338,7 @@ pgr_restart_init(void)
 	pgr_next_start_init();
 	pgr_wal_for_rewind_init();
 	pgr_restart_exec_prepare();
+	pgr_wait_in_shutdown = wait_in_shutdown;
 	postmaster_pid = getpid();
 	notify_socket = getenv("NOTIFY_SOCKET");
 
@@ -315,22 +376,12 @@ pgr_restart_request(PgrRestartMode mode)
 	return kill(PostmasterPid, SIGUSR2) == 0;
 }
 
-/*
- * Sessions of clients, and whoever else works in a database.  Before 17 an
- * entry that nobody uses any more still shows its last process, so only those
- * in the proc array count.
- */
 static bool
 sessions_remain(void)
 {
 	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
-	{
-		PGPROC *proc = &ProcGlobal->allProcs[i];
-
-		if (proc->pid != 0 && proc->pid != MyProcPid && proc->databaseId != InvalidOid &&
-			BackendPidGetProc(proc->pid) == proc)
+		if (is_session(&ProcGlobal->allProcs[i]))
 			return true;
-	}
 	return false;
 }
 

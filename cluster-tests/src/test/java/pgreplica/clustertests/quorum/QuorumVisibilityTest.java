@@ -17,6 +17,7 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+import pgreplica.clustertests.differential.Side;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
@@ -25,6 +26,7 @@ import pgreplica.harness.Await;
 import pgreplica.harness.Node;
 import pgreplica.harness.NodeStatus;
 import pgreplica.harness.run.Account;
+import pgreplica.harness.run.Exec;
 import pgreplica.harness.wire.Session;
 import pgreplica.harness.wire.SqlFailure;
 
@@ -158,25 +160,87 @@ class QuorumVisibilityTest {
         }
     }
 
-    /** An operator's stop is not held up for ever by a commit that nobody confirms, and does not show it either. */
+    /**
+     * The standbys are silent. Two commits wait, a session exits with a temporary table, and a replication connection,
+     * which the postmaster ends only after the backends, looks for the commit with SQL.
+     */
     @Test
     @Guards({P3, P11})
-    @Tag("long")
+    @Tag("essential")
+    @Tag("not-five")
+    @Tag("not-witness")
+    void aFastStopIsCleanWhileCommitsWait() throws Exception {
+        try (var cluster = Quorums.of(3).start()) {
+            var n1 = cluster.awaitPrimary();
+            Quorums.awaitOneMind(cluster, 1, cluster.others(n1));
+            prepare(n1);
+            n1.sql("select pg_replica.pause()");
+            var looks = CompletableFuture.supplyAsync(() -> Exec.attempt(Side.client(n1, "psql", "-XAtc",
+                    "do $$ begin while not exists (table doubted) loop end loop; raise log 'it is %', 'seen'; end $$",
+                    "dbname=app replication=database")));
+            awaitSessions(n1, "backend_type = 'walsender' and state = 'active' and datname = 'app'", 1);
+            var leaving = SentStatement.open(n1);
+            leaving.query("create temporary table mine ()", LIMIT);
+
+            Quorums.stopReceiving(cluster.others(n1).toArray(Node[]::new));
+            var commits = List.of(SentStatement.send(n1, "insert into doubted values (1)").awaitWaiting(),
+                    SentStatement.send(n1, "insert into doubted values (2)").awaitWaiting());
+            leaving.close();
+            awaitSessions(n1, "pid = " + leaving.backendPid(), 0);
+            stopsCleanly(n1);
+            for (var commit : commits) assertThat(commit.await()).isEqualTo(SentStatement.Outcome.UNKNOWN);
+            assertThat(looks.join().ok()).isFalse();
+            assertThat(n1.log()).doesNotContain("it is seen");
+
+            cluster.others(n1).forEach(Node::kill);
+            n1.start();
+            n1.awaitAccepting(LIMIT);
+            assertThat(sees(n1)).as("after a start without the standbys").isFalse();
+            cluster.others(n1).forEach(Node::start);
+            Await.condition("the commits are visible when they are confirmed", LIMIT, () -> sees(n1),
+                    cluster::describe);
+            cluster.awaitWhole();
+            Checks.allNodesIdentical(cluster);
+        }
+    }
+
+    /** The stop tries a switchover first. Then the others go on without the commit, and the node is rewound. */
+    @Test
+    @Guards({P3, P11})
+    @Tag("turn")
     void aFastStopLeavesWhatWaitsInDoubt() throws Exception {
         try (var cluster = Quorums.of(3).start()) {
             var n1 = cluster.awaitPrimary();
             Quorums.awaitOneMind(cluster, 1, cluster.others(n1));
             prepare(n1);
+            n1.sql("app", "create table dropped as select 1 i; alter table dropped owner to app");
             Quorums.stopReceiving(cluster.others(n1).toArray(Node[]::new));
-            var commit = SentStatement.send(n1, "insert into doubted values (1)").awaitWaiting();
-            n1.stop();
+            var commit = SentStatement.send(n1, "insert into doubted values (1); drop table dropped").awaitWaiting();
+            stopsCleanly(n1);
             assertThat(commit.await()).isEqualTo(SentStatement.Outcome.UNKNOWN);
-            cluster.others(n1).forEach(Quorums::thaw);
-            cluster.awaitPrimaryOtherThan(n1);
+            cluster.others(n1).forEach(Node::kill);
+            cluster.others(n1).forEach(Node::start);
+            assertThat(sees(cluster.awaitPrimaryOtherThan(n1))).isFalse();
             n1.start();
             cluster.awaitWhole();
+            assertThat(n1.sql("app", "table dropped").single()).isEqualTo("1");
             Checks.allNodesIdentical(cluster);
         }
+    }
+
+    /** The standbys stay silent, and the shutdown does not wait for wal_sender_timeout either. */
+    private static void stopsCleanly(Node primary) {
+        primary.sql("alter system set wal_sender_timeout = '1h'");
+        primary.sql("select pg_reload_conf()");
+        primary.stop();
+        assertThat(Exec.run(primary.command("pg_controldata", primary.files().data().toString())))
+                .containsPattern("cluster state: +shut down\n");
+    }
+
+    private static void awaitSessions(Node node, String condition, int count) {
+        Await.condition(count + " sessions with " + condition, LIMIT,
+                () -> node.sql("select from pg_stat_activity where " + condition).values().size() == count,
+                node::describe);
     }
 
     /** A deposed primary stops at once, so that nothing that waits is let go. */
