@@ -22,6 +22,7 @@
 #include "fence/confirmed.h"
 #include "fence/sleepers.h"
 #include "receiver/hold.h"
+#include "receiver/replay.h"
 #include "state/shared_memory.h"
 
 /* A busy primary sends the mark with its next WAL within this time, so nobody has to ask for it. */
@@ -143,6 +144,7 @@ await_mark(XLogRecPtr commit, bool client_waits)
 			pg_atomic_write_u32(&hold->allowed, 0);
 	}
 	pg_atomic_write_u64(&hold->awaited, 0);
+	pgr_replay_has_caught_up();
 }
 
 /* A commit with remote_apply asks for feedback. */

@@ -11,22 +11,28 @@
  * The same holds while a planned handover waits for replay here, and while the
  * replay lag is above pg_replica.max_replay_lag.
  *
- * Only the signal handler of this file runs in the startup process.  Postgres
- * does not use that signal; every child of the postmaster inherits the handler.
+ * The time for which a commit was held back (hold.c) is no lag, and is added to
+ * the delay.
+ *
+ * The node worker reaches the startup process by a signal.  Postgres does not
+ * use that signal; every child of the postmaster inherits the handler.
  */
 #include "postgres.h"
 #include "base/compat.h"
 
+#include <limits.h>
 #include <signal.h>
 
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
+#include "access/xlogutils.h"
 #include "miscadmin.h"
 #include "replication/walreceiver.h"
 #include "storage/latch.h"
 #include "storage/proc.h"
 #include "storage/standby.h"
 #include "utils/guc.h"
+#include "utils/timestamp.h"
 
 #include "base/clock.h"
 #include "base/process.h"
@@ -37,56 +43,93 @@
 #define REPLAY_SIGNAL (SIGRTMIN + 7)
 #define WAIT_CLASS(event) ((event) &0xFF000000U)
 
-static struct
-{
-	pg_atomic_uint32 hurries;  /* 1: no query is waited for */
-	pg_atomic_uint32 told_pid; /* the startup process that was told so, or 0 */
-} *replay = NULL;
+/* The startup process that is to wait for no query, or 0. */
+static pg_atomic_uint32 *hurried_pid = NULL;
 
 /* In the node worker. */
 static int64 hurries_until_ms = 0;
 
-/* In the startup process: a delay, and what it was before it was told to hurry. */
-typedef struct Delay
+/* The operator's settings.  PostgreSQL's own variables have the delays that are in force. */
+static int streaming_delay;
+static int archive_delay;
+
+/* In the startup process: when replay last had to wait for the confirmation of a commit. */
+static volatile TimestampTz caught_up_at = 0;
+
+/*
+ * PostgreSQL counts a delay from when replay last reached the newest WAL.  Under steady commits, replay that is held
+ * back never does.  It has caught up all the same, with the WAL that it may show.
+ */
+static int
+delay_in_force(int setting)
 {
-	int *setting;
-	int before;
-	bool lowered;
-} Delay;
+	TimestampTz received_at;
+	bool streamed;
 
-static Delay delays[] = {{&max_standby_streaming_delay}, {&max_standby_archive_delay}};
+	if (!InRecovery)
+		return setting;
+	if (pg_atomic_read_u32(hurried_pid) == (uint32) MyProcPid)
+		return 0;
+	if (setting <= 0)
+		return setting;
+	GetXLogReceiptTime(&received_at, &streamed);
+	return (int) Min(setting + Max(caught_up_at - received_at, 0) / 1000, INT_MAX);
+}
 
-/* When the configuration is read again meanwhile, that sets the delays, so they may be lowered more than once. */
+/* The signal may come between the two lines of the loop. */
 static void
-adjust(Delay *delay, bool hurries)
+set_delay(volatile int *in_force, int setting)
 {
-	if (hurries && *delay->setting != 0)
-	{
-		delay->before = *delay->setting;
-		*delay->setting = 0;
-		delay->lowered = true;
-	}
-	else if (!hurries && delay->lowered)
-	{
-		if (*delay->setting == 0)
-			*delay->setting = delay->before;
-		delay->lowered = false;
-	}
+	for (int wanted; (wanted = delay_in_force(setting)) != *in_force;)
+		*in_force = wanted;
 }
 
 static void
+assign_streaming_delay(int setting, void *extra)
+{
+	streaming_delay = setting;
+	set_delay(&max_standby_streaming_delay, setting);
+}
+
+static void
+assign_archive_delay(int setting, void *extra)
+{
+	archive_delay = setting;
+	set_delay(&max_standby_archive_delay, setting);
+}
+
+/* A wait for a query that begins anew also begins its deadlock_timeout anew, so only a change wakes it. */
+static void
 on_replay_signal(int signal_number)
 {
-	bool hurries = pg_atomic_read_u32(&replay->hurries) != 0;
+	int streaming = max_standby_streaming_delay;
+	int archive = max_standby_archive_delay;
 	int saved = errno;
 
 	if (!PgrAmStartup())
 		return;
-	for (int i = 0; i < lengthof(delays); i++)
-		adjust(&delays[i], hurries);
-	/* It looks at them again when it wakes up. */
-	SetLatch(MyLatch);
+	set_delay(&max_standby_streaming_delay, streaming_delay);
+	set_delay(&max_standby_archive_delay, archive_delay);
+	if (streaming != max_standby_streaming_delay || archive != max_standby_archive_delay)
+		SetLatch(MyLatch);
 	errno = saved;
+}
+
+void
+pgr_replay_has_caught_up(void)
+{
+	caught_up_at = GetCurrentTimestamp();
+	set_delay(&max_standby_streaming_delay, streaming_delay);
+}
+
+static void
+take_over_delay(const char *name, int *variable, GucIntAssignHook assign)
+{
+	struct config_int *setting = PgrSettingAs(int, pgr_find_setting(name));
+
+	*variable = *setting->variable;
+	setting->variable = variable;
+	setting->assign_hook = assign;
 }
 
 void
@@ -94,7 +137,9 @@ pgr_replay_init(void)
 {
 	struct sigaction action = {.sa_handler = on_replay_signal, .sa_flags = SA_RESTART};
 
-	replay = pgr_shared_part(sizeof(*replay));
+	hurried_pid = pgr_shared_part(sizeof(*hurried_pid));
+	take_over_delay("max_standby_streaming_delay", &streaming_delay, assign_streaming_delay);
+	take_over_delay("max_standby_archive_delay", &archive_delay, assign_archive_delay);
 	if (sigaction(REPLAY_SIGNAL, &action, NULL) != 0)
 		ereport(FATAL, (errmsg("pg_replica could not install a signal handler: %m")));
 }
@@ -199,32 +244,29 @@ wake_summarizer(void)
 	}
 }
 
+/* Replay that waits gets the signal in any case: PostgreSQL may have begun to count anew since the last hold. */
 void
 pgr_replay_tend(bool gate_open, bool streams)
 {
 	bool replays = !pgr_is_before_start && ProcGlobal != NULL && RecoveryInProgress();
 	const char *why = replays ? why_hurry(gate_open, streams) : NULL;
-	bool hurries = why != NULL;
-	uint32 told = pg_atomic_read_u32(&replay->told_pid);
+	uint32 hurried = pg_atomic_read_u32(hurried_pid);
 
-	if (!replays || (!hurries && told == 0))
+	if (!replays)
 		return;
-	if (PromoteIsTriggered())
+	if (why != NULL && PromoteIsTriggered())
 		wake_summarizer();
-	pg_atomic_write_u32(&replay->hurries, hurries ? 1 : 0);
-	pg_atomic_write_u32(&replay->told_pid, 0);
+	if (why == NULL && hurried != 0)
+		pg_atomic_write_u32(hurried_pid, 0);
 	for (int i = 0; i < NUM_AUXILIARY_PROCS; i++)
 	{
 		PGPROC *proc = &ProcGlobal->allProcs[MaxBackends + i];
 		uint32 pid = (uint32) * (volatile int *) &proc->pid;
 
-		if (pid == 0 || !(pid == told || (hurries && waits_for_query(proc))))
+		if (pid == 0 || !(waits_for_query(proc) || (why == NULL && pid == hurried)))
 			continue;
-		if (pid != told)
+		if (why != NULL && pg_atomic_exchange_u32(hurried_pid, pid) != pid)
 			ereport(LOG, (errmsg("pg_replica lets replay cancel the queries that it conflicts with, %s", why)));
-		if (hurries)
-			pg_atomic_write_u32(&replay->told_pid, pid);
-		if (!hurries || pid != told || waits_for_query(proc))
-			(void) kill((pid_t) pid, REPLAY_SIGNAL);
+		(void) kill((pid_t) pid, REPLAY_SIGNAL);
 	}
 }

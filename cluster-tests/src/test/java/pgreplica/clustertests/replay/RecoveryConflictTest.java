@@ -9,6 +9,7 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.regex.Pattern;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -16,6 +17,7 @@ import org.junit.jupiter.api.Test;
 import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.Quorums;
+import pgreplica.clustertests.support.SentStatement;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.ClusterBuilder;
@@ -63,6 +65,55 @@ class RecoveryConflictTest {
                 assertThat(report.query("select 'done'", LIMIT).single()).isEqualTo("done");
             }
         }
+    }
+
+    /** Replay is held for longer than the delay, and then meets two reports. A third one comes after the hold. */
+    @Test
+    @Guards(P11)
+    void aCommitThatIsHeldBackCostsReportsNoneOfTheirDelay() throws IOException, SqlFailure {
+        var delay = Duration.ofSeconds(2);
+        var held = delay.multipliedBy(2);
+        try (var cluster = Quorums.of(3).set("pg_replica.sync_standbys", "2").set("log_recovery_conflict_waits", "on")
+                .set("deadlock_timeout", "500ms").set("max_standby_streaming_delay", delay.toMillis() + "ms").start()) {
+            var primary = cluster.awaitPrimary();
+            var standby = cluster.others(primary).getFirst();
+            var slow = cluster.others(primary).getLast();
+            Quorums.awaitOneMind(cluster, 2, cluster.others(primary));
+            // A primary whose commits wait for long would hand over.
+            primary.sql("select pg_replica.pause()");
+            primary.sql("app", "set synchronous_commit = remote_apply; set role app; create table orders ();"
+                    + " create table first (); create table second (); create table third ()");
+            var reports = new ArrayList<Session>();
+            for (var table : List.of("first", "second", "third"))
+                reports.add(session(standby, "begin; table " + table));
+
+            long mark = standby.logMark();
+            Quorums.stopReceiving(slow);
+            for (var sql : List.of("insert into orders default values", "drop table first", "drop table second")) {
+                SentStatement.send(primary, sql).awaitWaiting();
+                Checks.awaitReceived(standby, primary);
+            }
+            Await.staysTrue("replay is held before the conflict", held, () -> !conflicts(standby), standby::describe);
+            Quorums.thaw(slow);
+            Await.condition("replay goes on", LIMIT,
+                    () -> standby.sql("app", "select to_regclass('second') is null").single().equals("t"),
+                    standby::describe);
+            assertThat(waitsSince(standby, mark)).as("the first report uses up the delay of both").singleElement()
+                    .matches(wait -> wait.compareTo(delay.dividedBy(2)) > 0);
+
+            mark = standby.logMark();
+            primary.sql("app", "begin; lock table third; select pg_switch_wal(); rollback");
+            standby.awaitLog("recovery finished waiting", mark, LIMIT);
+            assertThat(waitsSince(standby, mark)).as("the hold does not add to a later delay").singleElement()
+                    .matches(wait -> wait.compareTo(held.plus(delay.dividedBy(2))) < 0);
+            reports.forEach(Session::abandon);
+        }
+    }
+
+    /** How long replay has waited for queries, by log_recovery_conflict_waits. */
+    private static List<Duration> waitsSince(Node standby, long mark) {
+        return Pattern.compile("recovery finished waiting after (\\d+)").matcher(standby.logSince(mark)).results()
+                .map(found -> Duration.ofMillis(Long.parseLong(found.group(1)))).toList();
     }
 
     @Test
