@@ -8,10 +8,17 @@
 #include "access/xlogdefs.h"
 #include "port/atomics.h"
 
-/* A mark is a keepalive whose time is an inverted position, and so negative.  Every WAL receiver accepts it. */
+/*
+ * A mark is a keepalive whose time is an inverted position, and so negative.  If its last byte is set, its first field
+ * is a promise: marks for the WAL up to there will come without being asked for.
+ */
 #define PGR_MARK_SIZE (1 + 8 + 8 + 1)
-#define PGR_MARK_END_AT 1
+#define PGR_MARK_PROMISE_AT 1
 #define PGR_MARK_POSITION_AT 9
+#define PGR_MARK_HAS_PROMISE_AT 17
+
+/* A busy primary sends the mark with its next WAL within this time, so it needs neither a promise nor a question. */
+#define PGR_MARK_BUSY_MS 2
 
 /* The position of a primary that has not served yet.  It needs replay to go on, so nothing is held back. */
 #define PGR_MARK_NOT_YET ((uint64) 0)
@@ -35,6 +42,7 @@ extern PgrConfirmedShared *pgr_confirmed;
 
 /* In _PG_init. */
 extern void pgr_confirmed_init(void);
+extern void pgr_marks_init(void);
 
 /* For the node worker. */
 extern void pgr_confirmed_vouch(bool for_standbys, bool for_own_wal, bool has_primary);

@@ -132,6 +132,7 @@ pgr_fence_init(void)
 	pgr_drain_init();
 	pgr_sleepers_init();
 	pgr_confirmed_init();
+	pgr_marks_init();
 	pgr_fence_functions_init();
 	RegisterXactCallback(transaction_event, NULL);
 	pgr_fence_subscription_init();

@@ -25,14 +25,15 @@
 #include "receiver/replay.h"
 #include "state/shared_memory.h"
 
-/* A busy primary sends the mark with its next WAL within this time, so nobody has to ask for it. */
-#define ASK_AFTER_MS 2
+/* A mark that the primary has promised comes by itself, unless the primary's role changes meanwhile. */
+#define PROMISED_WITHIN_MS 100
 /* The node worker notices within this time that a stream has ended because its primary is gone. */
 #define BROKEN_STREAM_MS 200
 
 static struct
 {
 	pg_atomic_uint32 allowed;  /* the stream's primary has served, and the gate has stayed open */
+	pg_atomic_uint64 promised; /* marks for the WAL up to here come unasked */
 	pg_atomic_uint64 awaited;  /* the end of the commit that is held, or 0 */
 	pg_atomic_uint64 since_ms; /* when that hold began */
 	Latch *latch;			   /* of the startup process */
@@ -71,6 +72,7 @@ pgr_hold_stream_begins(void)
 	pgr_hold_end();
 	if (pg_atomic_read_u64(&pgr_confirmed->end) > replayed)
 		pg_atomic_write_u64(&pgr_confirmed->end, replayed);
+	pg_atomic_write_u64(&hold->promised, InvalidXLogRecPtr);
 	is_first_message = true;
 }
 
@@ -85,6 +87,8 @@ pgr_hold_take_mark(const char *message, int length)
 	is_first_message = false;
 	if (is_mark)
 		mark = ~pgr_load_u64((const uint8 *) message + PGR_MARK_POSITION_AT);
+	if (is_mark && message[PGR_MARK_HAS_PROMISE_AT])
+		pg_atomic_write_u64(&hold->promised, pgr_load_u64((const uint8 *) message + PGR_MARK_PROMISE_AT));
 	if (mark == PGR_MARK_OWN_FLUSH)
 		pg_atomic_write_u64(&pgr_confirmed->credit, mark);
 	else
@@ -124,8 +128,10 @@ await_mark(XLogRecPtr commit, bool client_waits)
 {
 	int64 since_ms = pgr_now_ms();
 	int64 hopeful_ms = since_ms;
-	long pause_ms = client_waits ? pgr_confirmed_ask(since_ms) : ASK_AFTER_MS;
+	long pause_ms = PROMISED_WITHIN_MS;
 
+	if (commit > pg_atomic_read_u64(&hold->promised))
+		pause_ms = client_waits ? pgr_confirmed_ask(since_ms) : PGR_MARK_BUSY_MS;
 	hold->latch = MyLatch;
 	pg_atomic_write_u64(&hold->since_ms, since_ms);
 	(void) pg_atomic_exchange_u64(&hold->awaited, commit);

@@ -8,6 +8,7 @@ import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -28,6 +29,7 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
 import pgreplica.harness.NodeStatus;
+import pgreplica.harness.bench.StandbyBench;
 import pgreplica.harness.run.Exec;
 import pgreplica.harness.run.Ports;
 import pgreplica.harness.run.ServerCopy;
@@ -196,6 +198,29 @@ class StandbyReadsTest {
 
             survivor.sql("select pg_replica.force_new_cluster(true)");
             assertThat(read(cluster.awaitPrimary(), COUNT)).isEqualTo(String.valueOf(rows + 2));
+        }
+    }
+
+    /**
+     * A plain standby gets the WAL, and reports that it is written, flushed and replayed. The mark is the fifth packet,
+     * and a question for it would be the sixth.
+     */
+    @Test
+    @Guards(P11)
+    void aCommitThatComesAloneIsShownWithoutAQuestion() {
+        int commits = 31;
+        try (var cluster = Cluster.of(5).start()) {
+            var primary = prepare(cluster, 2);
+            var ports = primary.sql("select client_port from pg_stat_replication").column(0);
+            var packets = new ArrayList<Long>();
+            for (int commit = 0; commit < commits; commit++) {
+                long before = StandbyBench.packets(primary, ports);
+                primary.sql("app", "select pg_sleep(0.005); " + INSERT);
+                awaitTrue(primary, "select bool_and(replay_lsn = pg_current_wal_flush_lsn()) from pg_stat_replication");
+                packets.add(StandbyBench.packets(primary, ports) - before);
+            }
+            assertThat(packets.stream().sorted().toList().get(commits / 2)).as("the median of " + packets)
+                    .isLessThanOrEqualTo(5L * ports.size());
         }
     }
 

@@ -123,7 +123,7 @@ public final class StandbyBench {
     }
 
     /** The TCP segments with data, in both directions, of the primary's connections from these ports. */
-    private static long packets(Node primary, List<String> ports) {
+    public static long packets(Node primary, List<String> ports) {
         String filter = "sport = :" + primary.spec().port() + " and ( "
                 + String.join(" or ", ports.stream().map(port -> "dport = :" + port).toList()) + " )";
         return SEGMENTS.matcher(Exec.run(List.of("ss", "-Htin", filter))).results()
