@@ -5,7 +5,7 @@
 EXTENSION_PACKAGES="postgis-3 postgis-3-scripts cron pgaudit pg-qualstats pg-stat-kcache pg-wait-sampling hypopg \
 set-user plpgsql-check pllua partman"
 
-# $@: [--pg VERSIONS] [PART...]. Without a part, all but cassert.
+# $@: [--pg VERSIONS] [PART...]. Without a part, all but busy-short and cassert.
 differential() {
     local argument version versions part parts=()
     need_c
@@ -13,18 +13,18 @@ differential() {
     for argument in "$@"; do
         case $argument in
             server | suites | pg_ctl | promotion | commands | tools | pgbackrest | debian | extensions | slots | \
-                standbys | failover | shutdown | reload | disk | cassert)
+                standbys | failover | shutdown | reload | disk | busy | busy-short | cassert)
                 parts+=("$argument")
                 ;;
             --pg | --pg=* | [1-9]*) ;;
             *) die "differential does not know \"$argument\". It takes: [--pg VERSIONS]" \
                 "[server|suites|pg_ctl|promotion|commands|tools|pgbackrest|debian|extensions|slots|" \
-                "standbys|failover|shutdown|reload|disk|cassert...]" ;;
+                "standbys|failover|shutdown|reload|disk|busy|busy-short|cassert...]" ;;
         esac
     done
     [ ${#parts[@]} != 0 ] ||
         parts=(server pg_ctl promotion shutdown reload standbys failover commands tools pgbackrest debian extensions
-            slots disk suites)
+            slots disk busy suites)
     versions=$(versions_in "$@")
     for version in ${versions:-$OWN}; do
         for part in "${parts[@]}"; do
@@ -51,6 +51,8 @@ differential_part() {
             test=DifferentialSlots
             [ "$1" -ge 17 ] || return 0
             ;;
+        busy-short) test=DifferentialBusy#inShort ;;
+        busy) test=DifferentialBusy#threeNodes+fiveNodesWithUnequalDelays+twoNodesAndAWitness ;;
         tools) test=DifferentialTools#tools ;;
         pgbackrest | debian)
             test=DifferentialTools#$2

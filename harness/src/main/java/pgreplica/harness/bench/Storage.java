@@ -2,21 +2,18 @@ package pgreplica.harness.bench;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
-import java.util.stream.Stream;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.ClusterBuilder;
-import pgreplica.harness.Launch;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Cgroups;
 import pgreplica.harness.run.Exec;
 import pgreplica.harness.run.Namespaces;
 import pgreplica.harness.run.ProcessTable;
+import pgreplica.harness.run.SlowSyncs;
 
 /** What is slow on a {@link BusySite}. */
 public enum Storage {
@@ -54,17 +51,7 @@ public enum Storage {
     Cluster start(ClusterBuilder builder) {
         if (this != syncs) return of(builder).start();
         var cluster = builder.create();
-        var library = cluster.blueprint().home().resolve("slow_syncs.so");
-        try (var source = Storage.class.getResourceAsStream("slow_syncs.c")) {
-            Exec.run(List.of("gcc", "-shared", "-fPIC", "-DMILLIS=" + SYNC_MILLIS, "-DFLAG=\"" + flag(cluster) + '"',
-                    "-x", "c", "-", "-o", library.toString()), Map.of(),
-                    new String(source.readAllBytes(), StandardCharsets.UTF_8));
-        } catch (IOException failure) {
-            cluster.close();
-            throw new UncheckedIOException(failure);
-        }
-        var launch = Launch.inside(
-                command -> Stream.concat(Stream.of("env", "LD_PRELOAD=" + library), command.stream()).toList());
+        var launch = SlowSyncs.OF_ALL_FILES.whileExists(flag(cluster), SYNC_MILLIS);
         cluster.voters().forEach(node -> node.launchedBy(launch));
         cluster.startAll();
         cluster.awaitWhole().prepareLedger();

@@ -1,7 +1,7 @@
 /*
  * slow_syncs.c
  *		Preloaded into a server: while the file FLAG exists, each sync takes MILLIS longer, as on storage that is far
- *		away.  The throughput stays.
+ *		away.  The throughput stays.  PostgreSQL syncs WAL with fdatasync(), and other files with fsync().
  */
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -14,11 +14,13 @@ slowly(long call, int fd)
 	return (int) syscall(call, fd);
 }
 
+#ifdef OF_ALL_FILES
 int
 fsync(int fd)
 {
 	return slowly(SYS_fsync, fd);
 }
+#endif
 
 int
 fdatasync(int fd)
