@@ -57,6 +57,7 @@ stages_of_the_rest() {
     stage cluster-tests --speed
     stage cluster-tests --pg 17 --speed "-Dtest=$(tests_that_need 17)"
     stage clients
+    stage differential --pg 15,18 busy
 
     # These run one cluster at a time, and so leave a processor free.
     beside "${SMALL_CHECKS[@]}" dist

@@ -94,6 +94,7 @@ stages_of_test_more() {
     stage deb
     for version in $versions; do stage cluster-tests --pg "$version" --no-speed; done
     [ -n "$versions" ] || cluster_tests_of_turn "$turn"
+    stage differential busy-short
     stage hardened
     for version in $versions; do
         join_stages
