@@ -27,6 +27,13 @@ generated_key() {
     } | sha256sum | cut -d' ' -f1
 }
 
+# Java evaluates arguments from left to right, and C in any order. $1 is the directory of the generated C.
+refuse_reads_as_arguments() {
+    local files
+    files=$(grep -rlE 'ByteReader_\w+\(([^()]|\([^()]*\))*\)\)+, .*ByteReader_' "$1/classes") || return 0
+    die "two reads of a ByteReader are arguments of one call, which C may swap. Read them in a loop: $files"
+}
+
 # Java to C.
 build_generated() {
     local out=$BUILD/generated key
@@ -36,6 +43,7 @@ build_generated() {
     rm -rf "$out"
     quiet_maven -P native -pl core,codec,entry -Dteavm.output="$out" process-classes
     "$JAVA_HOME/bin/java" tools/GeneratedCode.java "$out"
+    refuse_reads_as_arguments "$out"
     cp tools/notice/* "$out"
     echo "$key" >"$out/KEY"
 }
