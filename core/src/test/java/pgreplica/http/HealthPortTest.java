@@ -202,7 +202,8 @@ class HealthPortTest {
         assertThat(get("/overview")).contains("\"status\": {\"term\": 7}", "\"rule\": {\"id\": 30, \"current\": true}",
                 "\"problems\": [{\"setting\": \"rejoin\", \"problem\": \"no node can be rewound\", \"fix\": \"...\","
                         + " \"nodes\": \"n1\"},\n {\"setting\": \"rejoin\", ",
-                "\"fix\": \"...\", \"nodes\": \"n1\"}], \"check_age_ms\": 61500").doesNotContain("/etc/secret", "fsync");
+                "\"fix\": \"...\", \"nodes\": \"n1\"}], \"check_age_ms\": 61500")
+                .doesNotContain("/etc/secret", "fsync");
     }
 
     @Test

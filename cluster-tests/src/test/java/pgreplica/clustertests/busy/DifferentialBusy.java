@@ -96,7 +96,8 @@ class DifferentialBusy {
         }
         System.out.println("The busy site with the layout " + layout + " on PostgreSQL " + Comparison.VERSION);
         report.print();
-        plain.harmsBeyond(new Logbook()).forEach((kind, detail) -> System.out.println("plain: " + kind + ": " + detail));
+        plain.harmsBeyond(new Logbook())
+                .forEach((kind, detail) -> System.out.println("plain: " + kind + ": " + detail));
 
         assertThat(nodes.harmsBeyond(plain).entrySet().stream().map(harm -> harm.getKey() + ": " + harm.getValue())
                 .collect(Collectors.joining("\n"))).as("what has gone wrong on the cluster alone").isEmpty();

@@ -61,8 +61,10 @@ class DifferencesTest {
                     "random_page_cost", "1.1", "log_min_duration_statement", "1h"));
             awaitOnAll(cluster, "log_statement", odd + ": ddl");
             assertThat(problems(odd)).isEqualTo("log_statement");
-            assertThat(odd.sql("select pg_replica.switchover('" + cluster.others(odd).getFirst() + "', dry_run => true)")
-                    .single()).contains("can take over");
+            assertThat(
+                    odd.sql("select pg_replica.switchover('" + cluster.others(odd).getFirst() + "', dry_run => true)")
+                            .single())
+                    .contains("can take over");
             reload(odd, Map.of());
             awaitOnAll(cluster, "differences between nodes", NONE);
         });

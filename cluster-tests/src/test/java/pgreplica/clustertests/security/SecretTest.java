@@ -171,7 +171,8 @@ class SecretTest {
             long mark = node.logMark();
             var stored = "select rolpassword from pg_authid where rolname = 'replicator'";
             var before = node.sql(stored).single();
-            for (var change : List.of("alter role replicator password null", "alter user replicator login password 'Sesame'",
+            for (var change : List.of("alter role replicator password null",
+                    "alter user replicator login password 'Sesame'",
                     "alter role replicator rename to former; create role replicator password 'Sesame'")) {
                 assertThatThrownBy(() -> session.query(change, LIMIT)).hasMessageContaining("cannot set the password");
             }
@@ -179,9 +180,12 @@ class SecretTest {
             assertThat(node.logSince(mark)).doesNotContain("Sesame");
 
             // The dump of another cluster, after its --clean has made the role anew.
-            var dump = Exec.attempt(node.command("pg_dumpall", "--roles-only", "-h", node.files().socket().toString(), "-p",
-                    String.valueOf(node.spec().port())), Map.of(), "").output();
-            var statement = dump.lines().filter(line -> line.startsWith("ALTER ROLE replicator WITH")).findAny().orElseThrow();
+            var dump = Exec
+                    .attempt(node.command("pg_dumpall", "--roles-only", "-h", node.files().socket().toString(), "-p",
+                            String.valueOf(node.spec().port())), Map.of(), "")
+                    .output();
+            var statement = dump.lines().filter(line -> line.startsWith("ALTER ROLE replicator WITH")).findAny()
+                    .orElseThrow();
             node.sql("alter role replicator nologin noreplication; " + LOSE_PASSWORD);
             session.query(statement.replaceAll("PASSWORD '.*'", "PASSWORD 'of another cluster'"), LIMIT);
             assertThat(session.notices()).singleElement().asString().contains("keeps the password");

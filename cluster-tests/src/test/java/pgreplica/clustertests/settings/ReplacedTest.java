@@ -47,7 +47,8 @@ class ReplacedTest {
             long mark = primary.logMark();
             tellsValues(primary, standby);
             tellsRules(primary, standby);
-            assertThat(primary.logSince(mark)).doesNotContain("Sesame").contains("the former value of work_mem was '64MB'",
+            assertThat(primary.logSince(mark)).doesNotContain("Sesame").contains(
+                    "the former value of work_mem was '64MB'",
                     "set(archive_cleanup_command) called by role", "shared rules:\n\t" + APP + "\n\t" + LDAP + "\n");
             answersOnAHardenedServer(primary, standby);
         }
@@ -61,7 +62,8 @@ class ReplacedTest {
                 .containsExactly("00000 the former value of work_mem on " + primary + " was '4MB'");
         assertThat(replaced(primary, "'work_mem', '64MB'")).isEmpty();
         assertThat(replaced(primary, "'work_mem', NULL" + there)).singleElement().asString().endsWith("was '8MB'");
-        assertThat(replaced(primary, "'Work_Mem', NULL")).containsExactly("00000 the former value of work_mem was '64MB'");
+        assertThat(replaced(primary, "'Work_Mem', NULL"))
+                .containsExactly("00000 the former value of work_mem was '64MB'");
         awaitValue(List.of(primary, standby), "work_mem", "4MB");
 
         assertThat(replaced(primary, "'archive_cleanup_command', NULL")).isEmpty();
@@ -87,7 +89,8 @@ class ReplacedTest {
         assertThat(replaced(primary, both)).containsExactly(
                 "01000 set() has taken away these shared rules:\n" + APP.replace("app app", "app reader"));
         assertThat(replaced(primary, "'pg_hba.conf', '" + APP + "', '" + standby + "'"))
-                .containsExactly("01000 set() has taken away these shared rules on " + standby + ":\n" + LDAP + OPTIONS);
+                .containsExactly(
+                        "01000 set() has taken away these shared rules on " + standby + ":\n" + LDAP + OPTIONS);
         assertThat(replaced(primary, "'pg_hba.conf', NULL")).singleElement().asString().endsWith(LDAP + OPTIONS);
     }
 

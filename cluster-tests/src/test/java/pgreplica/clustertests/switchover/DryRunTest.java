@@ -70,14 +70,16 @@ class DryRunTest {
             primary.sql("create extension if not exists pg_replica");
             var dryRun = "select pg_replica.switchover('" + standby + "', dry_run => true)";
             Await.condition("both standbys can take over", LIMIT, () -> primary
-                    .sql("select from pg_replica.members() where can_take_over").values().size() == 2, cluster::describe);
+                    .sql("select from pg_replica.members() where can_take_over").values().size() == 2,
+                    cluster::describe);
             try (var reader = Session.open(primary.superuser("postgres"), LIMIT);
                     var writer = Session.open(primary.superuser("postgres"), LIMIT)) {
                 reader.query("begin; select 1", LIMIT);
                 writer.query("set application_name = migration; begin; create table dry_run_of_a_migration ()", LIMIT);
                 var named = "; the switchover would end the writing transaction of process " + writer.backendPid()
                         + " (role \"postgres\", database \"postgres\", application \"migration\"), which has been open";
-                Await.condition("the transaction is old enough", LIMIT, () -> primary.sql(dryRun).single().contains(named),
+                Await.condition("the transaction is old enough", LIMIT,
+                        () -> primary.sql(dryRun).single().contains(named),
                         () -> primary.sql(dryRun).single());
                 assertThat(standby.sql(dryRun).single()).startsWith(standby + " can take over").contains(named)
                         .endsWith(" s");

@@ -248,7 +248,9 @@ public sealed interface Action {
             long keepsFrom, long archivesBefore, Verdict verdict, String file, Timeline sampleTimeline, long sample)
             implements Plain {
         /** What becomes of the file at which the archiver is stuck, or of all inherited segments with it. */
-        public enum Verdict { NONE, SET_ASIDE, SET_ALL_ASIDE, GIVE_UP }
+        public enum Verdict {
+            NONE, SET_ASIDE, SET_ALL_ASIDE, GIVE_UP
+        }
     }
 
     record Table(String name, List<String> columns, List<List<String>> rows) {}
