@@ -40,7 +40,7 @@ final class WalDisk {
     private Optional<Checkpoint> checkpoint = Optional.empty();
     private long oldest;
     private long redo;
-    /** The end of the WAL when a checkpoint was last asked for. One that runs at that time does not count. */
+    /** Behind the end of the WAL when a checkpoint was last asked for, so that one that runs does not count. */
     private long requestedAt;
     /** Where the WAL begins that this server has still to archive. */
     long unarchived = Long.MAX_VALUE;
@@ -154,6 +154,6 @@ final class WalDisk {
             slots.remove(kept.slot());
         }
         if (!host.postgres.isPrimary()) removeTo(needed());
-        else if (answer.atOnce()) requestedAt = end();
+        else if (answer.atOnce()) requestedAt = end() + 1;
     }
 }
