@@ -65,10 +65,12 @@ read_note(void)
 	char text[128];
 	uint32 owner = 0;
 
+	/* A gap that the note does not know is of release 2.0.0, or was found just before a crash. */
 	if (!pgr_file_read_start(NOTE_FILE, text, sizeof(text)) ||
-		sscanf(text, NOTE_FORMAT, &note->timeline, &note->from, &note->to, &note->ahead, &note->backup, &owner) != 6)
+		sscanf(text, NOTE_FORMAT, &note->timeline, &note->from, &note->to, &note->ahead, &note->backup, &owner) != 6 ||
+		(note->from <= note->backup && pgr_file_exists(PGR_GAP_FILE)))
 		*note = (PgrFrontier){0};
-	seen.own = owner == identity_checksum();
+	seen.own = note->timeline != 0 && owner == identity_checksum();
 }
 
 /* A note that is out of date only knows too little.  So only one that begins a new range has to reach the disk. */
