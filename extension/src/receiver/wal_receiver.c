@@ -326,7 +326,8 @@ history_from_descendant(WalReceiverConn *conn, TimeLineID tli, char **filename, 
 	if (pgr_history_of_ancestor(history, length, tli, &cut) && cut > 0)
 	{
 		*content = history;
-		*size = cut;
+		/* PostgreSQL puts an empty line before the line that it appends. */
+		*size = cut > 1 && history[cut - 2] == '\n' ? cut - 1 : cut;
 		return;
 	}
 	*content = palloc(256);
