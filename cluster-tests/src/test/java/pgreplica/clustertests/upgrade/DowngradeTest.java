@@ -44,6 +44,7 @@ class DowngradeTest {
             var upgraded = restartWith(ServerCopy.builtFor(cluster.awaitPrimary().version()).orElseThrow(), cluster);
             if (extensionIsUpdated) upgraded.sql("alter extension pg_replica update");
             upgraded.sql("postgres", "call pg_replica.set('work_mem', '9MB')", LIMIT);
+            takeBackup(cluster, upgraded);
 
             var primary = restartWith(former, cluster);
             if (extensionIsUpdated) {
@@ -64,6 +65,13 @@ class DowngradeTest {
             writer.stop();
             assertThat(writer.acknowledgedButMissingFrom(cluster.awaitPrimary())).isEmpty();
         }
+    }
+
+    /** As upgrades.md asks: a primary of 2.0.0 does not tell its successor how far it has archived. */
+    private static void takeBackup(Cluster cluster, Node primary) {
+        primary.sql("postgres", "select pg_backup_start('new', true); select pg_backup_stop(false)", LIMIT);
+        for (var node : cluster.nodes())
+            awaitAnswer(node, "select count(*) from pg_ls_waldir() where name = 'pg_replica.archive_gap'", "0");
     }
 
     /** Returns the next primary. */
