@@ -231,7 +231,8 @@ pgr_archive_backlog_tend(const PgrArchiveOrder *order)
 	{
 		/* Set before the flags are read.  The node worker does it the other way round, so one sees the other. */
 		pg_atomic_exchange_u32(&pgr_restart->assistant_archives, 1);
-		if (!must_halt())
+		/* A command may take only what is marked for the archiver. */
+		if (!must_halt() && (handing.is_copy || pgr_archive_status_set(handing.name, PGR_READY)))
 			(void) begin_command(command);
 	}
 	pg_atomic_exchange_u32(&pgr_restart->assistant_archives, handing.shell.pid);

@@ -131,6 +131,17 @@ is_archived(const char *name)
 	return segment != 0 && segment >= order.archived_from && segment < order.archived_to;
 }
 
+/* If this standby is promoted, its archiver must not begin with a file at which a later primary is still at work. */
+static bool
+is_left_to_primary(const char *name)
+{
+	TimeLineID timeline;
+	XLogSegNo segment = pgr_archive_status_segment(name, &timeline);
+
+	return segment != 0 && order.archived_to != 0 && segment >= order.archives_before &&
+		   timeline < order.sample_timeline;
+}
+
 /* An archiver finds files only in pg_wal.  One copy goes back there at each turn, since other tasks wait. */
 static void
 tend_copies(bool has_archiver)
@@ -177,6 +188,8 @@ mark_files(void)
 			continue;
 		if (is_archived(name))
 			(void) pgr_archive_status_set(name, PGR_DONE);
+		else if (is_ready && is_left_to_primary(name))
+			(void) pgr_archive_status_set(name, PGR_INHERITED);
 		else if (!is_ready && offers)
 			wakes |= pgr_archive_status_set(name, PGR_READY);
 		else if (is_ready && order.verdict == PGR_VERDICT_SET_ALL_ASIDE && IsXLogFileName(name) &&
@@ -204,11 +217,13 @@ carry_out(bool is_new, XLogSegNo replayed)
 		is_noted = is_ordered && (seen.primary == 0 || has_taken_over() || inherit()) && write_note();
 	if (is_ordered && (is_noted || seen.primary == 0))
 		mark_files();
-	/* Without the slot, a primary's checkpoint would hand the inherited files to the archiver. */
-	kept = pgr_archive_status_first(PGR_INHERITED);
-	/* A standby's restartpoint removes WAL whether it is archived or not. */
-	if (seen.primary == 0)
-		kept = pgr_archive_earlier(kept, pgr_archive_status_first(PGR_READY));
+	/*
+	 * A standby's restartpoint removes WAL whether it is archived or not.  A primary's checkpoint would hand inherited
+	 * files to the archiver, and remove the segments behind them, which this node needs if it takes over once more.
+	 */
+	kept = pgr_archive_earlier(pgr_archive_status_first(PGR_INHERITED), pgr_archive_status_first(PGR_READY));
+	if (seen.primary != 0 && kept >= seen.fork / wal_segment_size)
+		kept = 0;
 	pgr_wal_keep_all(seen.primary == 0 && kept != 0 && max_slot_wal_keep_size_mb >= 0);
 	if (seen.primary == 0)
 		kept = pgr_archive_earlier(kept, is_ordered ? Min(order.keeps_from, replayed) : pgr_slot_own_segment());

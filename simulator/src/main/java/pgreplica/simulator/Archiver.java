@@ -88,6 +88,10 @@ final class Archiver {
         if (wal != null && !isPrimary && waiting.isEmpty()) held = Math.max(held, end());
     }
 
+    long shutdownMillis() {
+        return isPrimary ? world.archive.map(archive -> archive.shutdownMillis).orElse(0L) : 0;
+    }
+
     /** A shutdown lets the command end, and the last voter tells the others. */
     void shutsDown() {
         if (world.archive.isEmpty() || wal != host.postgres.wal() || told == null) return;
@@ -117,6 +121,10 @@ final class Archiver {
     void tend() {
         var phase = host.postgres.phase();
         if (host.witness || host.postgres.data().restored || host.postgres.hasUnfinishedWork()) return;
+        if (phase == Phase.STOPPING && shutdownMillis() > 0) {
+            runCommand();
+            look();
+        }
         if (phase != Phase.PRIMARY && phase != Phase.STANDBY) return;
         if (wal != host.postgres.wal()) getOtherData();
         // A cut at the fork removes the files behind it.
@@ -183,12 +191,16 @@ final class Archiver {
                 waiting.remove(file);
             } else if (isNamed || verdict == Verdict.SET_ALL_ASIDE && file.timeline() < wal.timeline()) {
                 waiting.put(file, Mark.INHERITED);
+            } else if (wanted.archivedTo() != 0 && file.segment() >= wanted.archivesBefore()
+                    && file.timeline() < wanted.sampleTimeline().number()) {
+                waiting.put(file, Mark.INHERITED);
             } else if (isPrimary && wanted.archivesBefore() != 0) {
                 waiting.put(file, Mark.READY);
             }
         }
         // Checkpoints remove at once all that nobody keeps.
-        held = Math.max(held, wanted.keepsFrom() == 0 ? end() : Math.min(wanted.keepsFrom(), end()));
+        long kept = wanted.keepsFrom() == 0 ? end() : Math.min(wanted.keepsFrom(), end());
+        held = Math.max(held, waiting.isEmpty() ? kept : Math.min(kept, waiting.firstKey().segment()));
     }
 
     private void runCommand() {

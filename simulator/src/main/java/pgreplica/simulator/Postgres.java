@@ -317,12 +317,13 @@ final class Postgres {
         if (phase == Phase.DOWN) return;
         host.history.restarts();
         if (ordered.work() != Work.NONE) data.unfinishedWork = Optional.of(ordered);
+        long archiving = host.planned.shutsDown() ? host.archiver.shutdownMillis() : 0;
         int mine = ++start;
         promotion.forget();
         long stopping = ordered.immediate() ? dice.between(1, 30) : dice.between(20, 300);
         phase = Phase.STOPPING;
         observer.lookForAwaited();
-        after(stopping, mine, () -> {
+        after(stopping + archiving, mine, () -> {
             // A fast shutdown writes a checkpoint, which flushes the WAL before it.
             if (!ordered.immediate()) buffers.flush(data.wal);
             data.inProduction &= ordered.immediate();

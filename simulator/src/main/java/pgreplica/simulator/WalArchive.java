@@ -32,6 +32,8 @@ final class WalArchive {
     final boolean refusesWhatItHas;
     long millisPerFile = 100;
     boolean isDown;
+    /** How long the orderly shutdown of a primary lets its archiver go on. */
+    long shutdownMillis;
     /** Where the latest base backup began, and on which WAL. */
     private File backup = new File(0, 0, 0);
     /** How often a command began with a file that another one was busy with, and how many commands were killed. */

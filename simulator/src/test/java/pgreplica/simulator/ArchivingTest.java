@@ -21,6 +21,7 @@ class ArchivingTest {
     @ValueSource(longs = {100, 700, 3000})
     void switchoversReportNoGapAndArchiveNoFileTwice(long millisPerFile) {
         archive.millisPerFile = millisPerFile;
+        archive.shutdownMillis = 4000;
         for (int i = 0; i < 6; i++) {
             var former = primary();
             former.ask(1000 + i, "failover", List.of());
