@@ -60,7 +60,7 @@ final class Inbox {
         PendingRestarts.tell(turn, node);
         Overloads.tell(turn, node);
         SiteChange.tell(turn, node);
-        Archiving.tell(turn, node);
+        Archiving.greet(turn, node);
         Consensus.feed(turn, new Input.Reached(node));
     }
 

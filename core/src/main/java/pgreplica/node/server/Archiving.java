@@ -62,7 +62,15 @@ public final class Archiving {
         if (isOfPrimary && turn.observed.isStandby()) tell(turn, from);
     }
 
-    public static void tell(Turn turn, NodeId node) {
+    /** A node that has restarted knows only its note, and earlier primaries may have archived ahead of the frontier. */
+    public static void greet(Turn turn, NodeId node) {
+        for (var frontier : turn.archive.frontiers().values()) {
+            if (frontier.ahead() > frontier.to()) turn.send(node, new PeerMessage.ArchiveIsAt(frontier, false));
+        }
+        tell(turn, node);
+    }
+
+    private static void tell(Turn turn, NodeId node) {
         if (turn.archive.seen().isEmpty() || !turn.peer(node).connected() || turn.peer(node).isWitness()) return;
         var look = turn.archive.seen().get();
         var facts = new ArchivedWal(turn, look);
