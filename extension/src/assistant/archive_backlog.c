@@ -165,10 +165,9 @@ settle(int status, int64 now)
 					  errdetail("No other server archives this file."),
 					  errhint("It is tried again with archive_command, less and less often.")));
 	handing.next_ms = now + pgr_clock_backoff(handing.failures - 1, RETRY_MS, PAUSE_LIMIT_MS);
-	if (!handing.archive_works)
-		return;
+	/* Later files must not wait for a refused one: on a full disk, no commit may show that the archive works. */
 	strlcpy(handing.refused, handing.name, sizeof(handing.refused));
-	if (!handing.is_copy && copy_refused())
+	if (handing.archive_works && !handing.is_copy && copy_refused())
 		(void) pgr_archive_status_set(handing.name, PGR_DONE);
 }
 

@@ -251,9 +251,7 @@ look_at_oldest_wal(PgrObservation *out)
 	XLogSegNo segment;
 	TimeLineID timeline;
 
-	if (removed != 0)
-		XLogSegNoOffsetToRecPtr(removed + 1, 0, wal_segment_size, known.oldest);
-	else if (XLogRecPtrIsInvalid(known.oldest))
+	if (XLogRecPtrIsInvalid(known.oldest))
 		pgr_file_foreach (entry, XLOGDIR, NULL)
 		{
 			if (!IsXLogFileName(entry.name))
@@ -262,6 +260,9 @@ look_at_oldest_wal(PgrObservation *out)
 			if (XLogRecPtrIsInvalid(known.oldest) || segment * wal_segment_size < known.oldest)
 				known.oldest = segment * wal_segment_size;
 		}
+	/* It never goes back, although a primary may put older segments into pg_wal for its archiver, and remove them. */
+	if (removed != 0)
+		known.oldest = Max(known.oldest, (removed + 1) * wal_segment_size);
 	if (!RecoveryInProgress() && known.missing_fork_of != out->timeline)
 	{
 		known.missing_fork = pgr_segments_missing_fork(out->timeline);

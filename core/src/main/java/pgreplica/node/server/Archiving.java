@@ -132,7 +132,8 @@ public final class Archiving {
             return new Refusal("", look.archived(), 0, Verdict.GIVE_UP);
         }
         return new Refusal(hasWorked || last.suspect().isEmpty() ? look.failed() : last.suspect(), look.archived(),
-                turn.now, hasWorked ? Verdict.SET_ASIDE : Verdict.SET_ALL_ASIDE);
+                turn.now,
+                hasWorked || look.failed().equals(last.suspect()) ? Verdict.SET_ASIDE : Verdict.SET_ALL_ASIDE);
     }
 
     /** Then the standby keeps nothing for the archive, and asks for a backup if it is promoted. */
