@@ -209,7 +209,14 @@ class ArchiveGapTest {
             Await.condition("the cluster is whole", LIMIT.multipliedBy(2), cluster::isWhole, cluster::describe);
             var last = cluster.awaitPrimary();
             commitSegments(cluster, last);
-            cluster.nodes().forEach(node -> awaitWholeArchive(cluster, node));
+            // A former primary that was cloned archives its backlog, and can no longer tell that the gap is closed.
+            for (var node : cluster.nodes()) {
+                Await.condition(node + " has nothing left to archive", LIMIT,
+                        () -> List.of(GAP).containsAll(problems(node)) && node
+                                .sql("select name from pg_ls_archive_statusdir() where name !~ 'done$'").values()
+                                .isEmpty(),
+                        cluster::describe);
+            }
             assertThat(Integer.parseInt(last.sql("select count(*) from orders").single())).isGreaterThan(rows);
             assertRestoresAll(cluster, last, backup, "cp " + archive(cluster) + "/%f %p");
         }
