@@ -115,7 +115,7 @@ report_connection(PgrReport *to, const char *name, int node)
 	{
 		encryption = pgr_query_value(&query, HOW_ENCRYPTED);
 		facts = pgr_query_value(&query, PGR_FACTS_QUERY);
-		pgr_report_certificates(to, name, &query);
+		pgr_report_certificates(to, name, &query, facts);
 		pgr_query_close(&query);
 		pgr_check_try_replication(&query, node);
 	}

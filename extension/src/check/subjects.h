@@ -48,8 +48,8 @@ extern void pgr_check_warn_of_unlogged_tables(void);
 /* For found() and a first start: an error if there are unlogged relations, unless the operator allows them. */
 extern void pgr_check_refuse_unlogged(void);
 
-/* check/certificates.c: those of an open connection to a node, if they expire soon. */
-extern void pgr_report_certificates(PgrReport *to, const char *node, const PgrQuery *query);
+/* check/certificates.c: those of an open connection to a node, if they expire soon or are not the chosen ones. */
+extern void pgr_report_certificates(PgrReport *to, const char *node, const PgrQuery *query, const char *facts);
 
 /* check/certificates.c: this server has only a part of the operator's certificate and key, or does not serve them. */
 extern void pgr_report_own_certificate(PgrReport *to);

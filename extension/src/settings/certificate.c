@@ -62,8 +62,8 @@ make_certificate(const char *path)
 				EVP_PKEY_keygen(maker, &key) > 0 && X509_set_version(certificate, 2) &&
 				ASN1_INTEGER_set(X509_get_serialNumber(certificate), 1) &&
 				X509_gmtime_adj(X509_getm_notBefore(certificate), 0) &&
-				ASN1_TIME_set_string(X509_getm_notAfter(certificate), "99991231235959Z") && name_subject(certificate) &&
-				X509_set_issuer_name(certificate, X509_get_subject_name(certificate)) &&
+				ASN1_TIME_set_string(X509_getm_notAfter(certificate), PGR_SELF_MADE_UNTIL) &&
+				name_subject(certificate) && X509_set_issuer_name(certificate, X509_get_subject_name(certificate)) &&
 				X509_set_pubkey(certificate, key) && X509_sign(certificate, key, EVP_sha256()) &&
 				PEM_write_bio_X509(out, certificate) && PEM_write_bio_PrivateKey(out, key, NULL, NULL, 0, NULL, NULL) &&
 				(length = BIO_get_mem_data(out, &text)) > 0 && pgr_file_write(path, text, length);
@@ -104,11 +104,13 @@ pgr_certificate_is_operators(const char *path)
 	return (!was_off && strcmp(path, "server.crt") != 0 && strcmp(path, "server.key") != 0) || pgr_file_exists(path);
 }
 
+#define is_debians_key(path) (strstr(path, "/ssl-cert-snakeoil.key") != NULL)
+
 /* Debian's key counts only beside another certificate than Debian's. */
 static bool
 is_operators_key(const char *key, bool has_certificate)
 {
-	return pgr_certificate_is_operators(key) && (has_certificate || strstr(key, "/ssl-cert-snakeoil.key") == NULL);
+	return pgr_certificate_is_operators(key) && (has_certificate || !is_debians_key(key));
 }
 
 /*
@@ -121,7 +123,8 @@ choose_files(const char *certificate, const char *key)
 	bool was_paired = paired_certificate[0] != '\0';
 	bool has_certificate =
 		pgr_certificate_is_operators(certificate) || (was_paired && strcmp(certificate, paired_certificate) == 0);
-	bool has_key = is_operators_key(key, has_certificate) || (was_paired && strcmp(key, paired_key) == 0);
+	bool has_key =
+		is_operators_key(key, has_certificate) || (was_paired && strcmp(key, paired_key) == 0 && !is_debians_key(key));
 	bool is_own = was_paired ? !has_certificate && !has_key : !has_certificate || !has_key;
 
 	if (is_own && was_paired && !IsUnderPostmaster)

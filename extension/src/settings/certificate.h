@@ -13,6 +13,12 @@
 
 #define PGR_CLEAR_HINT "To replicate in clear text, set pg_replica.conninfo_options = 'sslmode=disable' on each node."
 
+/* The end of a self-made certificate's validity. */
+#define PGR_SELF_MADE_UNTIL "99991231235959Z"
+
+/* What a node tells the others of ssl_cert_file, unless it has chosen its self-made certificate. */
+#define PGR_OPERATORS_CERTIFICATE "the operator's"
+
 /* Whether the state directory has the node's own certificate.  It lacks one until this release has started there. */
 extern bool pgr_certificate_is_made(void);
 

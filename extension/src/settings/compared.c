@@ -193,7 +193,7 @@ pgr_compared_value(const PgrCompared *compared)
 		case PGR_ESCAPES:
 			return escapes_in(value);
 		case PGR_CERTIFICATE:
-			return pstrdup(pgr_certificate_is_self_made() ? "self-made" : "the operator's");
+			return pstrdup(pgr_certificate_is_self_made() ? "self-made" : PGR_OPERATORS_CERTIFICATE);
 		case PGR_ARCHIVING:
 			return pstrdup(archiving(value));
 		case PGR_SYNC:

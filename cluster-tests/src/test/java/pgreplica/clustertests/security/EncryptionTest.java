@@ -113,6 +113,14 @@ public class EncryptionTest {
             awaitServed(node, own);
             assertThat(node.logSince(mark)).contains("serves its self-made certificate, because");
             assertThat(problemOf(node, "server certificate")).isEmpty();
+
+            // The settings are taken back in the other order.
+            node.sql("postgres", "call pg_replica.set('ssl_cert_file', '" + chosen + "')", LIMIT);
+            node.sql("postgres", "call pg_replica.set('ssl_key_file', '" + chosen + "')", LIMIT);
+            awaitServed(node, chosen);
+            node.sql("postgres", "call pg_replica.set('ssl_key_file', '" + debiansKey + "')", LIMIT);
+            node.sql("postgres", "call pg_replica.set('ssl_cert_file', '" + snakeoil + "')", LIMIT);
+            awaitServed(node, own);
         }
     }
 
@@ -127,6 +135,7 @@ public class EncryptionTest {
             var files = List.of(node.files().data().resolve("server.crt"), node.files().data().resolve("server.key"));
             for (var file : files) {
                 Account.forServers().own(Files.copy(pem, file));
+                if (file.equals(files.getLast())) failToLoad(node, file, other);
                 SecretTest.reload(node);
                 if (file.equals(files.getFirst()))
                     assertThat(problemOf(node, "server certificate")).contains("ssl_key_file is missing", "self-made");
@@ -145,6 +154,17 @@ public class EncryptionTest {
                 assertThat(problemOf(node, "server certificate")).contains("keeps the loaded certificate");
             }
         }
+    }
+
+    /** The operator corrects the key's mode, and forgets to reload again. */
+    private static void failToLoad(Node node, Path key, Node other) throws IOException {
+        long mark = node.logMark();
+        Files.setPosixFilePermissions(key, PosixFilePermissions.fromString("rw-r--r--"));
+        node.sql("select pg_reload_conf()");
+        node.awaitLog("SSL configuration was not reloaded", mark, LIMIT);
+        Files.setPosixFilePermissions(key, PosixFilePermissions.fromString("rw-------"));
+        Await.condition("the other node sees what is served", LIMIT,
+                () -> problemOf(other, "certificate of " + node).contains("still serves its self-made"), other::describe);
     }
 
     @Test
