@@ -36,6 +36,8 @@ LACKS_EXTENSION = (
     "THEN pg_catalog.to_regprocedure('pg_replica.commit_token()') IS NULL END"
 )
 NEEDS_EXTENSION = "this database needs CREATE EXTENSION pg_replica or ALTER EXTENSION pg_replica UPDATE"
+# As in libpq, a password may hold a question mark.
+URL_WITH_QUERY = re.compile(r"(postgres(?:ql)?://(?:[^@/]*@|(?![^@/]*@))[^?]*)\?(.*)", re.DOTALL)
 
 _clusters: dict[tuple[Node, ...], Cluster] = {}
 # The hosts, ports, databases and roles for which LACKS_EXTENSION was asked.
@@ -45,8 +47,7 @@ _checked: set[tuple[str, ...]] = set()
 def take_all(name: str, url: str) -> tuple[str, list[str]]:
     """Removes a parameter from a URL. Returns the rest of the URL, and each value that the parameter had."""
     values = []
-    # As in libpq, a password may hold a question mark.
-    if parts := re.fullmatch(r"(postgres(?:ql)?://(?:[^@/]*@|(?![^@/]*@))[^?]*)\?(.*)", url, re.DOTALL):
+    if parts := URL_WITH_QUERY.fullmatch(url):
         kept = []
         for pair in parts[2].split("&"):
             if pair.startswith(name + "="):

@@ -15,7 +15,7 @@ from urllib.parse import quote, urlencode
 from sqlalchemy import event
 from sqlalchemy.dialects import registry
 
-from ._login import split_ports, take_all
+from ._login import URL_WITH_QUERY, split_ports, take_all
 
 if TYPE_CHECKING:
     from sqlalchemy.engine import URL, Engine
@@ -58,7 +58,7 @@ def _with_one_list(url: str) -> str:
     usual = ",".join(named)
     listed = ",".join(port or usual or "5432" for port in ports) if any(ports) else usual
     query = urlencode({"host": hosts, "port": listed} if listed else {"host": hosts}, quote_via=quote)
-    return rest + ("&" if "?" in rest.rpartition("@")[2] else "?") + query
+    return rest + ("&" if URL_WITH_QUERY.fullmatch(rest) else "?") + query
 
 
 class _Dialect:

@@ -149,6 +149,7 @@ def test_follow_takes_each_host_of_sqlalchemys_own_list(cluster, driver, entry):
     hosts = "&".join(entry.format(node.address, node.port) for node in reversed(cluster.nodes))
     ports = ",".join(reversed(cluster.http_ports().split(",")))
     url = f"postgresql://app@/app?{hosts}&http_port={ports}&target_session_attrs=read-write&sslmode=disable"
+    url += "&application_name=shop@example.org"
     engine = pg_replica.sqlalchemy.follow(sqlalchemy.create_engine(f"postgresql+{driver}://"), url)
     with pytest.raises(sqlalchemy.exc.OperationalError), engine.connect() as connection:
         cluster.freeze_and_promote(2)
