@@ -29,6 +29,7 @@
 #include "base/files.h"
 #include "base/own_session.h"
 #include "check/configuration.h"
+#include "remote/password.h"
 #include "state/consent.h"
 
 #define SETTING "rejoin"
@@ -112,10 +113,10 @@ check_role(PgrProblems *problems)
 	Oid database = get_database_oid(PGR_DATABASE, true);
 
 	if (!OidIsValid(role))
-		pgr_problem_add(
-			problems, false, SETTING, pgr_replication_user,
-			psprintf("CREATE ROLE %s LOGIN REPLICATION PASSWORD '...';", quote_identifier(pgr_replication_user)),
-			"no node can connect to this server: the nodes' role does not exist");
+		pgr_problem_add(problems, false, SETTING, pgr_replication_user,
+						psprintf("CREATE ROLE %s LOGIN REPLICATION%s", quote_identifier(pgr_replication_user),
+								 pgr_password_is_made() ? "; SELECT pg_reload_conf();" : " PASSWORD '...';"),
+						"no node can connect to this server: the nodes' role does not exist");
 	else if (!OidIsValid(database))
 		pgr_problem_add(problems, false, SETTING, PGR_DATABASE, "CREATE DATABASE " PGR_DATABASE ";",
 						"no node can be rewound from this server: there is no database \"%s\" to connect to",

@@ -22,6 +22,7 @@
 #include "shared_settings/replaced.h"
 #include "state/facts.h"
 #include "state/node_table.h"
+#include "state/published_tables.h"
 
 #define ASK_LIMIT_MS 2000
 
@@ -45,9 +46,12 @@
 		"former") ") old WHERE words NOT IN (SELECT words FROM (" RULES_IN("present") ") new)"
 #define WITHOUT_OPTIONS "regexp_replace(words, ' [^ ]*=.*', '')"
 
-#define DEFAULT_VALUE                                                                                              \
-	"SELECT current_setting(name) FROM pg_settings WHERE lower(name) = $1 AND source IN ('default', 'environment " \
-	"variable')"
+/* For a setting that no file has.  SHOW may describe a string, as in "(disabled)", or give this session's own value. */
+#define DEFAULT_VALUE                                                                                               \
+	"SELECT CASE WHEN source NOT IN ('default', 'environment variable') THEN boot_val WHEN vartype = 'string' THEN" \
+	" reset_val ELSE current_setting(name) END FROM pg_settings WHERE lower(name) = $1"                             \
+	" AND source NOT IN ('command line', 'override')"
+#define HAS_OWN_VALUE "SELECT $1::jsonb -> 1 ->> %s"
 #define HOLDS_NO_TEXT "SELECT 'yes' FROM pg_settings WHERE lower(name) = $1 AND vartype <> 'string'"
 
 char *
@@ -102,6 +106,35 @@ tell(int level, const char *words, const char *whole, const char *logged)
 		ereport(LOG_SERVER_ONLY, (errmsg("pg_replica: %s%s", words, logged), errhidestmt(true), errhidecontext(true)));
 }
 
+static void
+tell_value(const char *name, const char *node, const char *former)
+{
+	if (former != NULL)
+		tell(NOTICE, psprintf("the former value of %s%s%s was ", name, node[0] != '\0' ? " on " : "", node),
+			 quote_literal_cstr(former),
+			 pgr_session_value(HOLDS_NO_TEXT, name) != NULL ? quote_literal_cstr(former) : NULL);
+}
+
+/* A value for all nodes also replaces what the standbys have in their own files. */
+static void
+tell_values_of_standbys(const char *name, const char *value_here, const char *values)
+{
+	PgrTable members;
+
+	if (!pgr_table_find("members", &members))
+		return;
+	for (int i = 0; i < members.n_rows; i++)
+	{
+		char *node = pgr_table_value(&members, i, "node");
+		char *former;
+
+		if (strcmp(pgr_table_value(&members, i, "state"), "streaming") == 0 &&
+			pgr_session_value(psprintf(HAS_OWN_VALUE, quote_literal_cstr(node)), values) == NULL &&
+			(former = value_on(node, name)) != NULL && (value_here == NULL || strcmp(former, value_here) != 0))
+			tell_value(name, node, former);
+	}
+}
+
 void
 pgr_replaced_tell(const char *name, const char *value_here, bool is_refused_here)
 {
@@ -120,13 +153,13 @@ pgr_replaced_tell(const char *name, const char *value_here, bool is_refused_here
 				 pgr_session_value(REMOVED_RULES(WITHOUT_OPTIONS), values));
 		return;
 	}
-	/* No shared value was in force, so the node's own one is replaced. */
-	if ((former = pgr_session_value(CHANGE "SELECT former FROM change", values)) == NULL)
+	if ((former = pgr_session_value(CHANGE "SELECT former FROM change", values)) != NULL)
 	{
-		former = concerns_here ? value_here : value_on(node, name);
-		where = psprintf(" on %s", concerns_here ? pgr_node_name : node);
+		tell_value(name, node, former);
+		return;
 	}
-	if (former != NULL)
-		tell(NOTICE, psprintf("the former value of %s%s was ", name, where), quote_literal_cstr(former),
-			 pgr_session_value(HOLDS_NO_TEXT, name) != NULL ? quote_literal_cstr(former) : NULL);
+	/* No shared value was in force, so the node's own one is replaced. */
+	tell_value(name, concerns_here ? pgr_node_name : node, concerns_here ? value_here : value_on(node, name));
+	if (node[0] == '\0')
+		tell_values_of_standbys(name, value_here, values);
 }

@@ -14,6 +14,7 @@
 #include "utils/lsyscache.h"
 
 #include "assistant/assistant.h"
+#include "base/call_log.h"
 #include "base/hot.h"
 #include "base/refuse.h"
 #include "settings/settings.h"
@@ -79,6 +80,7 @@ refuse_password_that_is_reset(const char *role, const List *options)
 				   errhint("To revoke that password, change the secret: see \"Change the secret\" in operations.md. Or "
 						   "write the new password into pg_replica.passfile on all nodes, and repeat this statement."),
 				   errhidestmt(true), errhidecontext(true));
+		pgr_call_show_notices();
 		ereport(WARNING, (errmsg("role \"%s\" keeps the password that is derived from the cluster secret", role),
 						  errhidestmt(true), errhidecontext(true)));
 	}
@@ -88,10 +90,12 @@ refuse_password_that_is_reset(const char *role, const List *options)
 static void
 note_change_of_one_node(const char *name)
 {
-	if (name != NULL && pgr_setting_can_be_shared(name))
-		ereport(NOTICE, (errmsg("ALTER SYSTEM changes \"%s\" only on node %s", name, pgr_node_name),
-						 errdetail("After a switchover or failover, the new primary has its own value."),
-						 errhint("To change all nodes, use CALL pg_replica.set() on the primary.")));
+	if (name == NULL || !pgr_setting_can_be_shared(name))
+		return;
+	pgr_call_show_notices();
+	ereport(NOTICE, (errmsg("ALTER SYSTEM changes \"%s\" only on node %s", name, pgr_node_name),
+					 errdetail("After a switchover or failover, the new primary has its own value."),
+					 errhint("To change all nodes, use CALL pg_replica.set() on the primary.")));
 }
 
 /* The answer of set() is notices and warnings.  It commits several times, which no SET LOCAL would outlast. */

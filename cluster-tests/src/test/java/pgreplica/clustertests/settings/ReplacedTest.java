@@ -66,6 +66,15 @@ class ReplacedTest {
                 .containsExactly("00000 the former value of work_mem was '64MB'");
         awaitValue(List.of(primary, standby), "work_mem", "4MB");
 
+        standby.sql("alter system set temp_buffers = '77MB'");
+        standby.sql("select pg_reload_conf()");
+        awaitValue(List.of(standby), "temp_buffers", "77MB");
+        assertThat(replaced(primary, "'temp_buffers', '9MB'")).containsExactly(
+                "00000 the former value of temp_buffers on " + primary + " was '8MB'",
+                "00000 the former value of temp_buffers on " + standby + " was '77MB'");
+        assertThat(replaced(primary, "'archive_command', 'true'")).singleElement().asString().endsWith("was ''");
+        assertThat(replaced(primary, "'search_path', 'public'")).singleElement().asString().contains("$user");
+
         assertThat(replaced(primary, "'archive_cleanup_command', NULL")).isEmpty();
         assertThat(replaced(primary, "'archive_cleanup_command', 'true'")).singleElement().asString()
                 .endsWith("was 'true Sesame'");
@@ -99,6 +108,8 @@ class ReplacedTest {
             session.query("set client_min_messages = error", LIMIT);
             session.query("call pg_replica.set('jit_above_cost', '1e7')", LIMIT);
             assertThat(session.notices()).contains("00000 " + standby + ": in effect");
+            session.query("alter system set jit = off", LIMIT);
+            assertThat(session.notices().getLast()).contains("only on node " + primary);
             session.query("select pg_replica.connection_string('jdbc')", LIMIT);
             assertThat(session.notices().getLast()).contains("JDBC driver does not notice");
             assertThatThrownBy(() -> session.query("call pg_replica.set('jit', 'maybe')", LIMIT));
