@@ -147,7 +147,8 @@ class DifferentialTest {
             var passwords = Files.readString(primary.files().passfile());
             Files.writeString(primary.files().passfile(), "*:*:*:replicator:pg_replica-" + "0".repeat(64));
             side.note("ALTER ROLE with a derived password",
-                    Side.outcome(session, "begin; alter role replicator password 'new'; rollback"));
+                    Side.outcome(session, "begin; alter role replicator password 'new'"));
+            Side.outcome(session, "rollback");
             Files.writeString(primary.files().passfile(), passwords);
             side.setEverywhere("lock_timeout", "1h");
             var autoConf = primary.files().data().resolve("postgresql.auto.conf");
