@@ -49,6 +49,23 @@ class ArchivingTest {
     }
 
     @Test
+    void aBacklogOutlastsALongElectionTimeout() {
+        for (var host : it.world.hosts) {
+            host.electionTimeoutMillis = 15_000;
+            host.restartForSettings();
+        }
+        it.pass(120_000);
+        beginOutage();
+        var former = primary();
+        former.freeze(60_000);
+        it.pass(59_000);
+        former.losePower();
+        it.pass(120_000);
+        archive.isDown = false;
+        assertThat(archive.checkIsWhole()).isTrue();
+    }
+
+    @Test
     void standbysKeepTheBacklogThroughARestartWithoutALeader() {
         beginOutage();
         it.world.hosts.forEach(Host::losePower);

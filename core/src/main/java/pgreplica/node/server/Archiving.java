@@ -126,7 +126,8 @@ public final class Archiving {
     private static Refusal judge(Turn turn, ArchiveSeen look) {
         var last = turn.archive.refusal();
         if (look.failed().isEmpty()) return new Refusal(last.suspect(), last.archived(), last.atMillis(), Verdict.NONE);
-        boolean hasWorked = look.archived() != last.archived();
+        // The count falls when somebody resets the statistics.
+        boolean hasWorked = look.archived() > last.archived();
         if (hasWorked && look.failed().equals(last.suspect())) {
             turn.log("giving up \"" + look.failed() + "\": the archive takes other files and refuses this one");
             return new Refusal("", look.archived(), 0, Verdict.GIVE_UP);
@@ -139,7 +140,9 @@ public final class Archiving {
     /** Then the standby keeps nothing for the archive, and asks for a backup if it is promoted. */
     private static boolean hasSilentPrimary(Turn turn, ArchiveSeen look) {
         long since = Math.max(turn.archive.heardMillis(), turn.archive.sinceMillis());
-        return !look.isPrimary() && (FollowedCluster.isFollowed(turn) || turn.now - since > SILENCE_MILLIS);
+        // A dead primary counts as the primary until the election, and its successor needs the frontier.
+        long limit = Math.max(SILENCE_MILLIS, 3L * turn.settings.electionTimeoutMillis());
+        return !look.isPrimary() && (FollowedCluster.isFollowed(turn) || turn.now - since > limit);
     }
 
     private static void order(Turn turn, ArchiveSeen look) {
