@@ -34,6 +34,11 @@
 /* Between two attempts at what fails. */
 #define ATTEMPT_MS 5000
 
+/* The standbys confirm nothing if a position has waited for this long. */
+#define STALL_MS 5000
+
+#define DROP_SLOT "DROP_REPLICATION_SLOT"
+
 /* A standby status update of the replication protocol. */
 #define REPORT_SIZE 34
 #define REPORT_FLUSHED_AT 9
@@ -170,7 +175,9 @@ watched_send(WalReceiverConn *conn, const char *buffer, int nbytes)
 	memcpy(report, buffer, REPORT_SIZE);
 	if (pgr_load_u64(report + REPORT_FLUSHED_AT) != latest.position)
 		latest = (Applied){pgr_load_u64(report + REPORT_FLUSHED_AT), GetFlushRecPtr(NULL), pgr_now_ms()};
-	report_flush(conn, flushed_on_standbys());
+	/* A publisher that stops asks again at once until all is flushed.  Silence lets its wal_sender_timeout end that. */
+	if (flushed_on_standbys() == latest.position || pgr_now_ms() - latest.since_ms < STALL_MS)
+		report_flush(conn, flushed_on_standbys());
 	come_back_for_the_rest();
 }
 
@@ -201,13 +208,13 @@ watched_receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 }
 
 /*
- * A worker that has copied a table drops its slot next, and after that nothing comes again.  So the standbys must have
- * all that it has applied.
+ * A worker that has copied a table drops its slot on the publisher, and so does DROP SUBSCRIPTION.  After that nothing
+ * comes again, so the standbys must have all that was applied.
  */
-static void
-watched_endstreaming(WalReceiverConn *conn, TimeLineID *next_timeline)
+static WalRcvExecResult *
+watched_exec(WalReceiverConn *conn, const char *query, const int n_types, const Oid *types)
 {
-	if (IsLogicalWorker() && am_tablesync_worker())
+	if (strncmp(query, DROP_SLOT, strlen(DROP_SLOT)) == 0 && !RecoveryInProgress())
 	{
 		XLogRecPtr end = pgr_wal_written();
 
@@ -215,7 +222,7 @@ watched_endstreaming(WalReceiverConn *conn, TimeLineID *next_timeline)
 		while (!pgr_commit_reached_standbys(end) || !pgr_fence_is_open())
 			pause_a_moment();
 	}
-	(original.walrcv_endstreaming)(conn, next_timeline);
+	return (original.walrcv_exec)(conn, query, n_types, types);
 }
 
 /*
@@ -241,5 +248,5 @@ pgr_fence_subscription_init(void)
 	/* In place, because a minor release of PostgreSQL may append members. */
 	WalReceiverFunctions->walrcv_receive = watched_receive;
 	WalReceiverFunctions->walrcv_send = watched_send;
-	WalReceiverFunctions->walrcv_endstreaming = watched_endstreaming;
+	WalReceiverFunctions->walrcv_exec = watched_exec;
 }

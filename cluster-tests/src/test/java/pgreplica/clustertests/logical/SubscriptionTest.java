@@ -10,6 +10,7 @@ import static pgreplica.harness.Await.LIMIT;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.Map;
 
 import org.junit.jupiter.api.Tag;
@@ -219,7 +220,22 @@ class SubscriptionTest {
                     () -> publisher.sql("table pg_replication_slots").values().size() == 2, publisher::log);
             cluster.others(primary).forEach(Quorums::thaw);
             await(primary, "select bool_and(srsubstate in ('s', 'r')) from pg_subscription_rel");
+            keepsItsSlotInADrop(cluster, primary, publisher);
         }
+    }
+
+    /** The rows that a failover discards could not come again without that slot. */
+    private static void keepsItsSlotInADrop(Cluster cluster, Node primary, Node publisher) {
+        cluster.others(primary).forEach(Quorums::stopReceiving);
+        insert(publisher, 2);
+        awaitRows(primary, 2);
+        var drop = CompletableFuture.runAsync(() -> primary.sql(DATABASE, "drop subscription everything", LIMIT));
+        await(primary, "select count(*) = 1 from pg_stat_activity where query ~ '^drop subscription'"
+                + " and (wait_event_type = 'Extension' or wait_event = 'SyncRep')");
+        assertThat(publisher.sql("table pg_replication_slots").values()).hasSize(1);
+        cluster.others(primary).forEach(Quorums::thaw);
+        drop.join();
+        assertThat(publisher.sql("table pg_replication_slots").values()).isEmpty();
     }
 
     /** Each attempt fills the logs of both, and the publisher reads its WAL anew for it. */
