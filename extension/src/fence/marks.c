@@ -42,7 +42,7 @@ static Latch *volatile *owing = NULL;
 void
 pgr_marks_init(void)
 {
-	owing = pgr_shared_lasting_part(Max(max_wal_senders, 1) * sizeof(Latch *));
+	owing = pgr_shared_part(Max(max_wal_senders, 1) * sizeof(Latch *));
 }
 
 /* The position is read first.  If the core still vouches after that, this node's next report includes it. */
