@@ -267,7 +267,8 @@ authentication(Port *port, int status)
 		end_former_senders(name);
 	if (physical && is_of_a_receiver(name))
 		pgr_marks_begin();
-	if (physical && !ours)
+	/* A connection to a database can ask for physical WAL, too. */
+	if (am_walsender && !ours)
 		pgr_admission_of_outsider(name);
 	if (am_walsender)
 		pgr_sync_enter(name);

@@ -45,6 +45,11 @@ pgr_confirmed_vouch(bool for_standbys, bool for_own_wal, bool has_primary)
 {
 	if (!for_own_wal && !pgr_is_before_start && pg_atomic_read_u32(&pgr_confirmed->for_own_wal) != 0)
 		pgr_confirmed_raise(GetXLogReplayRecPtr(NULL));
+	/* A reader that lags still gets what the standbys had confirmed until now. */
+	if (!for_standbys && !pgr_is_before_start && pg_atomic_read_u32(&pgr_confirmed->for_standbys) != 0)
+		pg_atomic_write_u64(&pgr_confirmed->last_vouched,
+							*(volatile XLogRecPtr *) &WalSndCtl->lsn[SYNC_REP_WAIT_FLUSH]);
+	pg_write_barrier();
 	pg_atomic_write_u32(&pgr_confirmed->for_standbys, for_standbys);
 	pg_atomic_write_u32(&pgr_confirmed->for_own_wal, for_own_wal);
 	pg_atomic_write_u32(&pgr_confirmed->has_primary, has_primary);
@@ -119,6 +124,8 @@ pgr_confirmed_includes(XLogRecPtr end)
 	pg_memory_barrier();
 	if (pg_atomic_read_u32(&pgr_confirmed->for_standbys) != 0)
 		vouched = confirmed;
+	else
+		vouched = Max(vouched, pg_atomic_read_u64(&pgr_confirmed->last_vouched));
 	return end <= vouched || pg_atomic_read_u32(&pgr_fence->quorum) == 0;
 }
 

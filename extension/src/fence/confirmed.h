@@ -31,6 +31,7 @@ typedef struct PgrConfirmedShared
 	pg_atomic_uint32 for_standbys;
 	pg_atomic_uint32 for_own_wal;
 	pg_atomic_uint32 has_primary;
+	pg_atomic_uint64 last_vouched; /* what the standbys had confirmed when "for_standbys" ended */
 
 	pg_atomic_uint64 last_commit; /* the end of the last one that replay has begun to show; 0: none since the start */
 	pg_atomic_uint64 end;		  /* commits up to here are safe */

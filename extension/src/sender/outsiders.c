@@ -147,7 +147,8 @@ end_of_last_record(const char *wal, XLogRecPtr start, XLogRecPtr end)
 static void
 putmessage_noblock(char type, const char *message, size_t length)
 {
-	if (type == 'd' && length > WAL_HEADER_SIZE && message[0] == 'w')
+	if (type == 'd' && length > WAL_HEADER_SIZE && message[0] == 'w' &&
+		(MyReplicationSlot == NULL || SlotIsPhysical(MyReplicationSlot)))
 	{
 		XLogRecPtr start = pgr_load_u64((const uint8 *) message + 1);
 		XLogRecPtr end = start + length - WAL_HEADER_SIZE;
@@ -172,13 +173,13 @@ admit(const char *name)
 		pid_t pid = sender->pid;
 		const PgrSyncReader *other = pid != 0 && sender->state == WALSNDSTATE_BACKUP ? pgr_sync_reader_of(pid) : NULL;
 
-		if (other != NULL && strncmp(other->name, name, sizeof(other->name) - 1) == 0)
+		if (!am_db_walsender && other != NULL && strncmp(other->name, name, sizeof(other->name) - 1) == 0)
 		{
 			backup = sender;
 			backup_pid = pid;
 		}
 	}
-	feeds_other_site = strncmp(name, PGR_FOLLOWER_PREFIX, strlen(PGR_FOLLOWER_PREFIX)) == 0;
+	feeds_other_site = !am_db_walsender && strncmp(name, PGR_FOLLOWER_PREFIX, strlen(PGR_FOLLOWER_PREFIX)) == 0;
 	original = PqCommMethods;
 	holding = *original;
 	holding.putmessage_noblock = putmessage_noblock;
