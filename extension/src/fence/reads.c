@@ -141,12 +141,13 @@ refuse_reader(int level, const char *hint)
 
 /*
  * Applications log in as superusers, too, but over TCP.  A function with SECURITY DEFINER reads for its caller, and a
- * session after SET ROLE as that role.
+ * session after SET ROLE as that role.  A copy beside its node is never confirmed, and no application looks for it.
  */
 static bool
 is_operator(void)
 {
-	return (MyProcPort == NULL || MyProcPort->raddr.addr.ss_family == AF_UNIX || is_restored()) &&
+	return (pgr_config.original != NULL || MyProcPort == NULL || MyProcPort->raddr.addr.ss_family == AF_UNIX ||
+			is_restored()) &&
 		   superuser_arg(GetOuterUserId());
 }
 
