@@ -47,6 +47,15 @@ settle(bool is_found)
 	trial.name[0] = '\0';
 }
 
+/* Such a command removes segments as soon as a standby has replayed them. */
+static bool
+archive_is_cleaned(void)
+{
+	const char *command = pgr_conf_value(pgr_conf_files_read(), "archive_cleanup_command");
+
+	return command != NULL && command[0] != '\0';
+}
+
 /* The server itself is started without restore_command, so only the files have a new one. */
 static void
 begin(void)
@@ -57,7 +66,7 @@ begin(void)
 
 	setting = setting != NULL ? setting : pgr_config.restore_command;
 	(void) unlink(FETCHED);
-	if (setting == NULL || setting[0] == '\0' || pgr_wal_room_is_short(1) ||
+	if (setting == NULL || setting[0] == '\0' || archive_is_cleaned() || pgr_wal_room_is_short(1) ||
 		!pgr_shell_fill_in(command + length, sizeof(command) - length, setting, trial.name, FETCHED) ||
 		!pgr_shell_begin(&trial.shell, command, false))
 		settle(true);
