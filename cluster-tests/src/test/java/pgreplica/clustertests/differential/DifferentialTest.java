@@ -177,8 +177,9 @@ class DifferentialTest {
                 side.note("an unlogged table under a publication" + with,
                         Side.outcome(session, "create unlogged table v ()"));
                 session.query("rollback; begin; set local pg_replica.allow_unlogged = " + allowed, LIMIT);
-                side.note("SET UNLOGGED under a publication" + with, Side.outcome(session,
-                        "create table w (); create publication everything for all tables; alter table w set unlogged"));
+                session.query("create table w (); create publication everything for all tables", LIMIT);
+                side.note("SET UNLOGGED under a publication" + with,
+                        Side.outcome(session, "alter table w set unlogged"));
                 session.query("rollback", LIMIT);
             }
         }
