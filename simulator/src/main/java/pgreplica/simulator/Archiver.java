@@ -183,16 +183,16 @@ final class Archiver {
         var verdict = orderIsNew ? wanted.verdict() : Verdict.NONE;
         for (var file : waiting.keySet().stream().toList()) {
             boolean isNamed = verdict != Verdict.NONE && file.name().equals(wanted.file());
+            boolean isSetAside = verdict == Verdict.SET_ALL_ASIDE && file.timeline() < wal.timeline();
+            boolean isOfSuccessor = wanted.archivedTo() != 0 && file.segment() >= wanted.archivesBefore()
+                    && file.timeline() < wanted.sampleTimeline().number();
             if (file.segment() >= wanted.archivedFrom() && file.segment() < wanted.archivedTo()) {
                 if (!world.archive.orElseThrow().has(file))
                     throw new Promises.Broken("P4: " + host.id + " drops " + file.name() + ", which is not archived");
                 waiting.remove(file);
             } else if (isNamed && verdict == Verdict.GIVE_UP) {
                 waiting.remove(file);
-            } else if (isNamed || verdict == Verdict.SET_ALL_ASIDE && file.timeline() < wal.timeline()) {
-                waiting.put(file, Mark.INHERITED);
-            } else if (wanted.archivedTo() != 0 && file.segment() >= wanted.archivesBefore()
-                    && file.timeline() < wanted.sampleTimeline().number()) {
+            } else if (isNamed || isSetAside || isOfSuccessor) {
                 waiting.put(file, Mark.INHERITED);
             } else if (isPrimary && wanted.archivesBefore() != 0) {
                 waiting.put(file, Mark.READY);

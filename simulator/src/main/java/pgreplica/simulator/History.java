@@ -20,7 +20,7 @@ final class History {
     private static final long COMPLETE_FOR_MILLIS = 900;
     /** From docs/limits.md, as are the numbers in {@link #stalls}. */
     private static final long STALL_REMEMBERED_MILLIS = 600_000;
-    /** From docs/internals/rare-cases.md: for so many election timeouts, a failed successor is not tried again. */
+    /** From docs/internals/next-primary.md: for so many election timeouts, a failed successor is not tried again. */
     private static final long FAILED_HANDOVER_TIMEOUTS = 5;
 
     /** A commit whose client was told. */

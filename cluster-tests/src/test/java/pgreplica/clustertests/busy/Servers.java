@@ -63,7 +63,8 @@ final class Servers implements AutoCloseable {
     private static ClusterBuilder configured(ClusterBuilder builder) {
         return builder.namespaces().set("max_wal_size", "32MB").set("min_wal_size", "32MB").set("wal_level", "logical")
                 .set("archive_mode", "on").set("archive_command",
-                        "[ ! -e ../../slow ] || sleep 3; test ! -f ../../archive/%f && head -c 64 %p >../../archive/%f");
+                        "[ ! -e ../../slow ] || sleep 3;"
+                                + " test ! -f ../../archive/%f && head -c 64 %p >../../archive/%f");
     }
 
     void start() throws IOException {

@@ -164,7 +164,8 @@ public class EncryptionTest {
         node.awaitLog("SSL configuration was not reloaded", mark, LIMIT);
         Files.setPosixFilePermissions(key, PosixFilePermissions.fromString("rw-------"));
         Await.condition("the other node sees what is served", LIMIT,
-                () -> problemOf(other, "certificate of " + node).contains("still serves its self-made"), other::describe);
+                () -> problemOf(other, "certificate of " + node).contains("still serves its self-made"),
+                other::describe);
     }
 
     @Test

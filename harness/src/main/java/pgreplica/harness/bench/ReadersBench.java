@@ -57,7 +57,8 @@ public final class ReadersBench {
         primaries.forEach(primary -> primary.sql("create table orders (id bigserial, note text)"));
         sides.compare(primaries, "insert with a default", 4, _ -> INSERT);
         sides.compare(primaries, "nextval, insert, commit", 4,
-                _ -> "begin; select nextval('orders_id_seq')\ninsert into orders values (currval('orders_id_seq'))\ncommit");
+                _ -> "begin; select nextval('orders_id_seq')\n"
+                        + "insert into orders values (currval('orders_id_seq'))\ncommit");
         sides.compare(primaries, "nextval alone", 1, _ -> "select nextval('orders_id_seq')");
         try (var first = new Reader(primaries.getFirst()); var second = new Reader(primaries.getLast())) {
             for (int i = 0; i < pairs * DELAYS_OF_A_PAIR; i++) {
