@@ -60,6 +60,14 @@ class WeakerCommitsTest {
     }
 
     @Test
+    void historyPromisesNothingThatAllNodesHaveForgotten() {
+        commit(true);
+        for (var name : List.of("n1", "n2", "n3")) cluster.kill(name);
+        for (var name : List.of("n2", "n3")) cluster.start(name);
+        assertThat(successor().why()).endsWith("no data loss unless n1 allowed weaker commits");
+    }
+
+    @Test
     void aSwitchoverLosesNone() {
         commit(true);
         cluster.give("n1", new Event.Requested(1, new Request.Switchover(new NodeId("n2"), false)));

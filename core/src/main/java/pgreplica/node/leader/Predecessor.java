@@ -1,5 +1,6 @@
 package pgreplica.node.leader;
 
+import pgreplica.node.facts.OldData;
 import pgreplica.node.facts.OnlyReads;
 import pgreplica.node.facts.OwnData;
 import pgreplica.node.facts.Primary;
@@ -27,5 +28,12 @@ final class Predecessor {
         // A primary that handed over may have written more behind its closed fence, but acknowledged none of it.
         boolean handedOver = planned && report.primary() && turn.mandate().isHandover();
         return handedOver || !report.end().isAfter(OwnData.end(turn));
+    }
+
+    /** Whether it has crashed, and so have all nodes that had heard what its commits waited for. */
+    static boolean isForgotten(Turn turn) {
+        return turn.cluster.lastServing().filter(last -> last.timeline().isAfter(turn.server.commits().timeline())
+                && !OldData.isFollowerHeard(turn, last.timeline()) && Primary.endOfStopped(turn, last).isEmpty())
+                .isPresent();
     }
 }
