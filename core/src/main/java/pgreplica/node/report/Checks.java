@@ -104,7 +104,8 @@ public final class Checks {
         for (var node : Membership.standbys(turn)) SwitchoverTarget.walAtStake(turn, node).ifPresent(lacks::add);
         return lacks.isEmpty() ? Optional.empty()
                 : Optional.of(row("WAL for slots", "", Texts.list(lacks),
-                        "Do not switch over to that node until the slot's reader has caught up, or drop the slot."));
+                        "Do not switch over to that node until the archive or the slot's reader has caught up. Drop "
+                                + "a slot that nobody needs."));
     }
 
     private static List<String> failoverSlots(Turn turn) {

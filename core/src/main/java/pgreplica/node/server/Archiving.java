@@ -106,13 +106,15 @@ public final class Archiving {
         var facts = new ArchivedWal(turn, look);
         long fork = facts.segmentOf(look.fork());
         var known = facts.known();
+        boolean lacksBacklog = known.isKnown() && look.held() > known.to();
         if (look.always() || !known.isKnown()) {
             boolean followsAnother = turn.cluster.appointmentOf(look.parent())
                     .filter(before -> !before.node().equals(turn.self())).isPresent();
-            boolean gap = look.asksForBackup() || followsAnother && !look.always();
+            // A standby with an archiver may have been cloned, so it has not archived all that it lacks.
+            boolean gap = look.asksForBackup() || (look.always() ? lacksBacklog : followsAnother);
             long first = gap ? fork : Math.min(look.waiting(), fork);
             known = new Frontier(Timeline.NONE, first, first, 0, gap ? 0 : first);
-        } else if (look.held() > known.to()) {
+        } else if (lacksBacklog) {
             known = known.past(look.held() - 1);
         }
         learn(turn, new Frontier(look.primary(), known.from(), known.to(), fork, known.backup()));
