@@ -143,6 +143,22 @@ copy_refused(void)
 		   pgr_archive_copy(handing.path, copy, pgr_sprintf("%s.half", copy));
 }
 
+static bool
+release_file(void)
+{
+	return handing.is_copy ? unlink(handing.path) == 0 : pgr_archive_status_set(handing.name, PGR_DONE);
+}
+
+/* Only an archiver runs archive_library.  These files would keep all later WAL here for ever. */
+static void
+release_what_a_backup_replaces(const PgrArchiveOrder *order)
+{
+	while (!order->gap && find_file(order->archived_from) && release_file())
+		ereport(LOG,
+				(errmsg("pg_replica leaves out \"%s\", which this node had not archived as primary", handing.name),
+				 errdetail("A standby cannot run archive_library, and a later base backup does not need the file.")));
+}
+
 static void
 settle(int status, int64 now)
 {
@@ -154,7 +170,7 @@ settle(int status, int64 now)
 	{
 		ereport(LOG, (errmsg("pg_replica %s \"%s\", which this node had not archived as primary",
 							 status == 0 ? "archived" : "leaves out the refused file", handing.name)));
-		if (handing.is_copy ? unlink(handing.path) != 0 : !pgr_archive_status_set(handing.name, PGR_DONE))
+		if (!release_file())
 			handing.next_ms = now + PAUSE_LIMIT_MS;
 		handing.failures = 0;
 		return;
@@ -224,6 +240,8 @@ pgr_archive_backlog_tend(const PgrArchiveOrder *order)
 	handing.archive_works = order->sample != 0;
 	if (pgr_shell_has_ended(&handing.shell, &status) && (status == 0 || !must_halt()))
 		settle(status, now);
+	if (handing.shell.pid == 0 && pgr_archive_has_library() && !must_halt())
+		release_what_a_backup_replaces(order);
 	if (handing.shell.pid == 0 && now >= handing.next_ms && pgr_config.valid && !must_halt() &&
 		XLogArchiveCommand[0] != '\0' && !pgr_archive_has_library() && find_file(order->archives_before) &&
 		pgr_shell_fill_in(command, sizeof(command), XLogArchiveCommand, handing.name, handing.path))

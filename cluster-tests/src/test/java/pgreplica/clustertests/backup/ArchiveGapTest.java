@@ -292,6 +292,38 @@ class ArchiveGapTest {
         }
     }
 
+    /** The new primary was cloned during the outage, and the former one cannot run the library as a standby. */
+    @Test
+    @Guards({P4, P10})
+    @Tag("turn")
+    void whatNoLibraryCanArchiveIsKeptUntilThereIsANewBackup() throws IOException {
+        try (var cluster = withArchive(2)) {
+            var former = cluster.awaitPrimary();
+            var next = cluster.others(former).getFirst();
+            beginOutage(cluster, former);
+            var backlog = commitSegments(cluster, former);
+            next.stop();
+            next.wipeData();
+            next.start();
+            cluster.awaitWhole();
+            var library = Map.of("archive_library", "basic_archive", "archive_command", "",
+                    "basic_archive.archive_directory", archive(cluster).toString());
+            next.reconfigure(library);
+            next.sql("select pg_reload_conf()");
+            Checks.switchOver(former, next);
+            cluster.awaitPrimaryOtherThan(former);
+            cluster.awaitWhole();
+            Quorums.reconfigure(cluster, library);
+            awaitGap(next);
+            awaitFile(cluster, next, commitSegments(cluster, next).getLast());
+            assertThat(problems(former)).contains("unarchived WAL");
+            assertThat(archive(cluster).resolve(backlog.getFirst())).doesNotExist();
+
+            baseBackup(cluster, next);
+            awaitWholeArchive(cluster, former);
+        }
+    }
+
     /** The files are in the archive as if another primary had put them there while this node was away. */
     @Test
     @Guards(P11)
