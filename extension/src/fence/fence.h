@@ -46,6 +46,8 @@ typedef struct PgrFenceShared
 
 	/* ordinary users may read in a synchronous mode */
 	pg_atomic_uint32 reads;
+	/* of the action KeepReaders */
+	pg_atomic_uint64 readers_until_ms;
 	/* since when no application can read here, or 0; and the unconfirmed commit that was the reason then, if any */
 	pg_atomic_uint64 unreadable_ms;
 	pg_atomic_uint64 unreadable_commit;

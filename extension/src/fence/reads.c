@@ -76,10 +76,18 @@ unconfirmed_commit(void)
 	return InvalidXLogRecPtr;
 }
 
+/* A standby that was promoted may wait seconds for its first lease, and be the only node left for readers. */
+static bool
+still_serves_as_standby(void)
+{
+	return pg_atomic_read_u32(&pgr_fence->changes) == 0 &&
+		   pgr_now_ms() < (int64) pg_atomic_read_u64(&pgr_fence->readers_until_ms);
+}
+
 static bool
 is_fenced(void)
 {
-	return !RecoveryInProgress() && pgr_sync_mode != PGR_SYNC_OFF && !pgr_fence_is_open();
+	return !RecoveryInProgress() && pgr_sync_mode != PGR_SYNC_OFF && !pgr_fence_is_open() && !still_serves_as_standby();
 }
 
 /* A session that has known this server as the primary is refused more, by fence/stale_answers.c. */

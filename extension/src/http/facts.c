@@ -165,7 +165,7 @@ pgr_http_look(PgrHttpFacts *facts)
 	facts->findings_age_ms = Max(pgr_now_ms() - checked_ms, 0);
 	look_at_worker(facts);
 	facts->stopping = is_stopping();
-	facts->keeps_readers = pgr_now_ms() < (int64) pg_atomic_read_u64(&pgr_worker->readers_until_ms);
+	facts->keeps_readers = pgr_now_ms() < (int64) pg_atomic_read_u64(&pgr_fence->readers_until_ms);
 	facts->reads_allowed = answers_reads();
 	facts->excluded = !pgr_load_balance;
 	facts->recovering = RecoveryInProgress();

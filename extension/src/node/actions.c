@@ -482,7 +482,7 @@ run(PgrLoop *loop, const PgrAction *action)
 		case PGR_ACTION_KeepReaders:
 			pg_atomic_write_u64(&pgr_worker->readers_lsn, (uint64) action->KeepReaders.end);
 			/* The core takes a silent stream for a working one. */
-			pg_atomic_write_u64(&pgr_worker->readers_until_ms,
+			pg_atomic_write_u64(&pgr_fence->readers_until_ms,
 								pgr_dead_stream_is_silent() ? 0 : (uint64) action->KeepReaders.until_ms);
 			break;
 		case PGR_ACTION_PrimaryIsAt:

@@ -19,7 +19,6 @@ typedef struct PgrWorkerShared
 	pg_atomic_uint32 starts;			 /* worker starts since the postmaster started */
 	pg_atomic_uint32 failures;			 /* in quick succession, for the back-off */
 	pg_atomic_uint64 primary_lsn;		 /* of the action PrimaryIsAt */
-	pg_atomic_uint64 readers_until_ms;	 /* of the action KeepReaders */
 	pg_atomic_uint64 readers_lsn;		 /* likewise */
 	pg_atomic_uint64 stalled_ms;		 /* when a standby's worker last stalled for lack of CPU time; 0: never */
 	pg_atomic_uint64 primary_stalled_ms; /* the same for a primary's */
