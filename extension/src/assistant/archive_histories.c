@@ -83,7 +83,8 @@ pgr_archive_histories_inherit(List *history, XLogSegNo first)
 		bool is_real = pgr_history_read(number, &unused, &fork) == PGR_HISTORY_REAL;
 
 		TLHistoryFileName(name, number);
-		if (number > parent && (is_real || pgr_file_exists(pgr_archive_status_path(name, PGR_DONE))))
+		/* The WAL receiver marks a real history as archived, although the primary that was given up may not have. */
+		if (number > parent && !is_real && pgr_file_exists(pgr_archive_status_path(name, PGR_DONE)))
 			continue;
 		if (!is_real)
 			write_skipped(number);

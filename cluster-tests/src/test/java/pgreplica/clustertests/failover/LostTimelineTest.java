@@ -88,7 +88,8 @@ class LostTimelineTest {
     @Tag("essential")
     @Tag("turn")
     void aStandbyWaitingForALostTimelineIsPromotedWhereItsWalEnds() {
-        cluster = Cluster.of(3).syncMode("off").create();
+        cluster = Cluster.of(3).syncMode("off").set("archive_mode", "on")
+                .set("archive_command", "case %f in *.history) cp %p ..;; esac").create();
         links = new Links(cluster);
         links.between();
         cluster.startAll();
@@ -123,6 +124,10 @@ class LostTimelineTest {
         // A clone can take less time than the lease that a new leader waits out.
         assertThat(cluster.awaitPrimary()).isSameAs(behind);
         behind.sql("create table of_its_own as select generate_series(1, 100000)");
+        // Without this file, a restore to the latest timeline would end before it.
+        var history = behind.files().home().resolve("%08X.history".formatted(timeline + 1));
+        Await.condition("the history of the lost timeline is archived", LIMIT, () -> Files.exists(history),
+                behind::describe);
         former.start();
         cluster.awaitWhole();
         Checks.allNodesIdentical(cluster);
