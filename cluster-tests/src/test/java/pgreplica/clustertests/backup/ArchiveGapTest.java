@@ -13,6 +13,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Stream;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -28,6 +29,7 @@ import pgreplica.harness.Cluster;
 import pgreplica.harness.ClusterBuilder;
 import pgreplica.harness.HarnessException;
 import pgreplica.harness.Node;
+import pgreplica.harness.Trees;
 import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
 
@@ -203,23 +205,32 @@ class ArchiveGapTest {
                 lastNanos = System.nanoTime();
             }
             assertThat(first.log()).contains("No space left on device");
-            assertThat(problems(first)).contains("unarchived WAL");
+            Await.condition("check() names the cause", LIMIT, () -> problems(first).contains("unarchived WAL"),
+                    first::describe);
 
             endOutage(cluster);
             Await.condition("the cluster is whole", LIMIT.multipliedBy(2), cluster::isWhole, cluster::describe);
             var last = cluster.awaitPrimary();
             commitSegments(cluster, last);
-            // A former primary that was cloned archives its backlog, and can no longer tell that the gap is closed.
             for (var node : cluster.nodes()) {
-                Await.condition(node + " has nothing left to archive", LIMIT,
-                        () -> List.of(GAP).containsAll(problems(node)) && node
-                                .sql("select name from pg_ls_archive_statusdir() where name !~ 'done$'").values()
-                                .isEmpty(),
+                Await.condition("the archive has all that waits on " + node, LIMIT,
+                        () -> waitingFiles(node).allMatch(name -> Files.exists(archive(cluster).resolve(name))),
                         cluster::describe);
             }
             assertThat(Integer.parseInt(last.sql("select count(*) from orders").single())).isGreaterThan(rows);
             assertRestoresAll(cluster, last, backup, "cp " + archive(cluster) + "/%f %p");
+
+            // Former primaries that were cloned cannot tell that the gap is closed, nor which files the other had.
+            Trees.delete(backup);
+            baseBackup(cluster, last);
+            for (var node : cluster.nodes()) awaitWholeArchive(cluster, node);
         }
+    }
+
+    private static Stream<String> waitingFiles(Node node) {
+        return node.sql("select name from (select name from pg_ls_archive_statusdir() union all select pg_ls_dir('"
+                + node.files().state().resolve("unarchived") + "', true, false)) files where name !~ 'done$'").column(0)
+                .stream().map(name -> name.replaceAll("\\.(ready|inherited)$", ""));
     }
 
     private static boolean commitsSegment(Cluster cluster) {
