@@ -80,14 +80,10 @@ pgr_archive_histories_inherit(List *history, XLogSegNo first)
 
 	for (TimeLineID number = Min(XLogArchivingAlways() ? parent : archived, parent) + 1; number < own; number++)
 	{
-		bool is_real = pgr_history_read(number, &unused, &fork) == PGR_HISTORY_REAL;
-
-		TLHistoryFileName(name, number);
-		/* The WAL receiver marks a real history as archived, although the primary that was given up may not have. */
-		if (number > parent && !is_real && pgr_file_exists(pgr_archive_status_path(name, PGR_DONE)))
-			continue;
-		if (!is_real)
+		/* The WAL receiver marks a history as archived, although a primary that was given up may never have. */
+		if (pgr_history_read(number, &unused, &fork) != PGR_HISTORY_REAL)
 			write_skipped(number);
+		TLHistoryFileName(name, number);
 		(void) pgr_archive_status_set(name, PGR_READY);
 	}
 }
