@@ -108,6 +108,14 @@ pgr_other_init(void)
 {
 }
 void
+pgr_outsiders_init(void)
+{
+}
+void
+pgr_archiver_make_way(void)
+{
+}
+void
 pgr_before_start_recovery(int code, Datum argument)
 {
 }
