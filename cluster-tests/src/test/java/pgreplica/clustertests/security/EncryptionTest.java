@@ -114,12 +114,15 @@ public class EncryptionTest {
             assertThat(node.logSince(mark)).contains("serves its self-made certificate, because");
             assertThat(problemOf(node, "server certificate")).isEmpty();
 
-            // The settings are taken back in the other order.
-            node.sql("postgres", "call pg_replica.set('ssl_cert_file', '" + chosen + "')", LIMIT);
-            node.sql("postgres", "call pg_replica.set('ssl_key_file', '" + chosen + "')", LIMIT);
+            // The settings are taken back in the other order. Halfway the key does not fit, which set() refuses.
+            node.sql("postgres", "call pg_replica.set('ssl_cert_file', NULL)", LIMIT);
+            node.sql("postgres", "call pg_replica.set('ssl_key_file', NULL)", LIMIT);
+            name(node, chosen, chosen);
             awaitServed(node, chosen);
-            node.sql("postgres", "call pg_replica.set('ssl_key_file', '" + debiansKey + "')", LIMIT);
-            node.sql("postgres", "call pg_replica.set('ssl_cert_file', '" + snakeoil + "')", LIMIT);
+            mark = node.logMark();
+            name(node, chosen, debiansKey);
+            node.awaitLog("SSL configuration was not reloaded", mark, LIMIT);
+            name(node, snakeoil, debiansKey);
             awaitServed(node, own);
         }
     }
@@ -154,6 +157,11 @@ public class EncryptionTest {
                 assertThat(problemOf(node, "server certificate")).contains("keeps the loaded certificate");
             }
         }
+    }
+
+    private static void name(Node node, Object certificate, Object key) {
+        node.reconfigure(Map.of("ssl_cert_file", certificate.toString(), "ssl_key_file", key.toString()));
+        node.sql("select pg_reload_conf()");
     }
 
     /** The operator corrects the key's mode, and forgets to reload again. */
