@@ -7,6 +7,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
@@ -73,7 +74,7 @@ final class Clients implements AutoCloseable {
     private void repeat(String kind, Target target, Duration pause, Supplier<String> sql, Consumer<Rows> taker) {
         var client = new Client(target);
         clients.add(client);
-        schedule.scheduleWithFixedDelay(() -> {
+        client.turns = schedule.scheduleWithFixedDelay(() -> {
             if (client.session == null && !logbook.check("the login for " + kind, client::connect)) return;
             if (!logbook.attempt(kind, () -> taker.accept(client.session.query(sql.get(), LIMIT)))) client.disconnect();
         }, pause.toMillis() * clients.size() / SHOPS, pause.toMillis(), TimeUnit.MILLISECONDS);
@@ -87,12 +88,16 @@ final class Clients implements AutoCloseable {
     @Override
     public void close() {
         schedule.close();
-        clients.forEach(Client::disconnect);
+        for (var client : clients) {
+            client.disconnect();
+            if (client.turns.state() == Future.State.FAILED) throw new AssertionError(client.turns.exceptionNow());
+        }
     }
 
     private static final class Client {
         private final Target target;
         private volatile Session session;
+        private Future<?> turns;
 
         Client(Target target) {
             this.target = target;

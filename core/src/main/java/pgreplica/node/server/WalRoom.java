@@ -64,14 +64,14 @@ public final class WalRoom {
 
     /** The slots that keep the oldest WAL. None, if the archive or a slot that has to stay keeps that WAL as well. */
     private List<KeptWal> oldestIfThatFreesWal() {
+        if (look.archiveBytes() == mostBytes) return List.of();
         var oldest = new ArrayList<KeptWal>();
-        if (look.archiveBytes() == mostBytes) return oldest;
         for (var kept : look.slots()) {
             if (kept.bytes() < mostBytes) continue;
             if (!mayGo(kept)) return List.of();
             oldest.add(kept);
         }
-        return oldest;
+        return List.copyOf(oldest);
     }
 
     private boolean mayGo(KeptWal kept) {
