@@ -42,12 +42,9 @@ static struct
 	char path[MAXPGPATH];
 	char refused[MAXFNAMELEN]; /* later files come first */
 	bool is_copy;
-	XLogSegNo sample; /* the last of the primary's own segments that the archive has taken; 0: none */
+	bool archive_works; /* it takes the primary's files */
 	int64 next_ms;
-	int failures;		 /* one after the other */
-	bool is_dispensable; /* a later base backup does not need it, and the archive has taken the primary's since a
-							refusal */
-	XLogSegNo sample_at_refusal; /* 0: there was none */
+	int failures; /* one after the other */
 } handing;
 
 static bool
@@ -169,8 +166,7 @@ settle(int status, int64 now)
 	char how[64];
 
 	/* The archive may have another node's file of this name.  No recovery reads a partial segment. */
-	if (status == 0 || IsPartialXLogFileName(handing.name) || handing.is_dispensable ||
-		(!is_segment && handing.sample != 0))
+	if (status == 0 || IsPartialXLogFileName(handing.name) || (!is_segment && handing.archive_works))
 	{
 		ereport(LOG, (errmsg("pg_replica %s \"%s\", which this node had not archived as primary",
 							 status == 0 ? "archived" : "leaves out the refused file", handing.name)));
@@ -187,8 +183,7 @@ settle(int status, int64 now)
 	handing.next_ms = now + pgr_clock_backoff(handing.failures - 1, RETRY_MS, PAUSE_LIMIT_MS);
 	/* Later files must not wait for a refused one: on a full disk, no commit may show that the archive works. */
 	strlcpy(handing.refused, handing.name, sizeof(handing.refused));
-	handing.sample_at_refusal = Max(handing.sample, 1);
-	if (handing.sample != 0 && !handing.is_copy && copy_refused())
+	if (handing.archive_works && !handing.is_copy && copy_refused())
 		(void) pgr_archive_status_set(handing.name, PGR_DONE);
 }
 
@@ -242,7 +237,7 @@ pgr_archive_backlog_tend(const PgrArchiveOrder *order)
 	char command[4 * MAXPGPATH];
 	int status;
 
-	handing.sample = order->sample;
+	handing.archive_works = order->sample != 0;
 	if (pgr_shell_has_ended(&handing.shell, &status) && (status == 0 || !must_halt()))
 		settle(status, now);
 	if (handing.shell.pid == 0 && pgr_archive_has_library() && !must_halt())
@@ -251,8 +246,6 @@ pgr_archive_backlog_tend(const PgrArchiveOrder *order)
 		XLogArchiveCommand[0] != '\0' && !pgr_archive_has_library() && find_file(order->archives_before) &&
 		pgr_shell_fill_in(command, sizeof(command), XLogArchiveCommand, handing.name, handing.path))
 	{
-		handing.is_dispensable = !order->gap && pgr_archive_status_segment(handing.name, NULL) < order->archived_from &&
-								 handing.sample_at_refusal != 0 && order->sample > handing.sample_at_refusal;
 		/* Set before the flags are read.  The node worker does it the other way round, so one sees the other. */
 		pg_atomic_exchange_u32(&pgr_restart->assistant_archives, 1);
 		/* A command may take only what is marked for the archiver. */

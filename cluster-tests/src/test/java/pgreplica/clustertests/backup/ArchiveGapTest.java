@@ -223,7 +223,17 @@ class ArchiveGapTest {
             // Former primaries that were cloned cannot tell that the gap is closed, nor which files the other had.
             Trees.delete(backup);
             baseBackup(cluster, last);
-            for (var node : cluster.nodes()) awaitWholeArchive(cluster, node);
+            for (var node : cluster.nodes()) {
+                Await.condition("nothing waits in the pg_wal of " + node, LIMIT, () -> node
+                        .sql("select name from pg_ls_archive_statusdir() where name !~ 'done$'").values().isEmpty(),
+                        node::describe);
+                for (var name : waitingFiles(node).toList()) {
+                    var copy = node.files().state().resolve("unarchived").resolve(name);
+                    assertThat(Files.mismatch(copy, archive(cluster).resolve(name))).as(name).isEqualTo(-1);
+                    Files.delete(copy);
+                }
+                awaitWholeArchive(cluster, node);
+            }
         }
     }
 
