@@ -17,11 +17,11 @@ class ArchiveModeAlwaysTest {
     private static final long SEGMENT_BYTES = 16;
 
     @ParameterizedTest
-    @CsvSource({"5, false", "6, true"})
-    void aNewPrimaryReportsAGapIfItLacksWhatItsPredecessorHadNotArchived(long firstSegmentHere, boolean gap) {
+    @CsvSource({"5, 1, false", "6, 1, true", "5, 0, true"})
+    void aNewPrimaryReportsWhatItLacksAndItsPredecessorsGap(long firstSegmentHere, long backup, boolean gap) {
         var cluster = SmallCluster.founded(3);
         var former = cluster.member("n1").timeline;
-        var word = new PeerMessage.ArchiveIsAt(new Frontier(former, 1, 5, 5, 1), false);
+        var word = new PeerMessage.ArchiveIsAt(new Frontier(former, 1, 5, 5, backup), false);
         cluster.kill("n1");
         cluster.run(9000);
         var next = cluster.open().orElseThrow().name();

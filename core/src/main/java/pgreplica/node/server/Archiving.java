@@ -111,7 +111,7 @@ public final class Archiving {
             boolean followsAnother = turn.cluster.appointmentOf(look.parent())
                     .filter(before -> !before.node().equals(turn.self())).isPresent();
             // A standby with an archiver may have been cloned, so it has not archived all that it lacks.
-            boolean gap = look.asksForBackup() || (look.always() ? lacksBacklog : followsAnother);
+            boolean gap = look.asksForBackup() || (look.always() ? lacksBacklog || known.hasGap() : followsAnother);
             long first = gap ? fork : Math.min(look.waiting(), fork);
             known = new Frontier(Timeline.NONE, first, first, 0, gap ? 0 : first);
         } else if (lacksBacklog) {
