@@ -149,14 +149,16 @@ release_file(void)
 	return handing.is_copy ? unlink(handing.path) == 0 : pgr_archive_status_set(handing.name, PGR_DONE);
 }
 
-/* Only an archiver runs archive_library.  These files would keep all later WAL here for ever. */
+/* Only an archiver runs archive_library.  These files would keep all later WAL here for ever.  One goes at each turn.
+ */
 static void
 release_what_a_backup_replaces(const PgrArchiveOrder *order)
 {
-	while (!order->gap && find_file(order->archived_from) && release_file())
-		ereport(LOG,
-				(errmsg("pg_replica leaves out \"%s\", which this node had not archived as primary", handing.name),
-				 errdetail("A standby cannot run archive_library, and a later base backup does not need the file.")));
+	if (order->gap || !find_file(order->archived_from) || !release_file())
+		return;
+	ereport(LOG, (errmsg("pg_replica leaves out \"%s\", which this node had not archived as primary", handing.name),
+				  errdetail("A standby cannot run archive_library, and a later base backup does not need the file.")));
+	pgr_assistant_turn_within(0);
 }
 
 static void

@@ -16,6 +16,7 @@
 #include "assistant/archive_frontier.h"
 #include "base/files.h"
 #include "base/text.h"
+#include "settings/settings.h"
 #include "state/published_tables.h"
 #include "wal/archive_status.h"
 #include "wal/timeline_history.h"
@@ -83,6 +84,8 @@ pgr_archive_histories_inherit(List *history, XLogSegNo first)
 		/* The WAL receiver marks a history as archived, although a primary that was given up may never have. */
 		if (pgr_history_read(number, &unused, &fork) != PGR_HISTORY_REAL)
 			write_skipped(number);
+		else if (number > parent && pgr_config.restored)
+			continue; /* it came from the archive */
 		TLHistoryFileName(name, number);
 		(void) pgr_archive_status_set(name, PGR_READY);
 	}
