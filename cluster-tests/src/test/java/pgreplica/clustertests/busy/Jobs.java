@@ -22,7 +22,7 @@ final class Jobs {
     /** Gives about 1 MB of WAL for each 1,000 rows. */
     private static final String ROWS = "select i, md5(i::text), repeat('x', 900) from generate_series(1, %d) i";
 
-    /** An import writes 350 MB of WAL. That is more than a third of a disk, and leaves a quarter of it free. */
+    /** An import writes about 400 MB of WAL. That is more than a third of a disk, and leaves a quarter of it free. */
     private static final int BATCHES = 10;
     private static final int BATCH_ROWS = 35_000;
 

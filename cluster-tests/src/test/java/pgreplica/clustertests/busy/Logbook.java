@@ -16,6 +16,9 @@ import pgreplica.harness.wire.SqlFailure;
 final class Logbook {
     private static final Pattern TROUBLE = Pattern
             .compile("\\b(?:ERROR|FATAL|PANIC):  .*|LOG:  .*(?:terminated by signal|startup process failure).*");
+    /** Autovacuum gives way to statements by chance. A standby ends that worker before it drops a database. */
+    private static final Pattern HARMLESS = Pattern.compile("ERROR:  canceling autovacuum task"
+            + "|slotsync worker FATAL:  terminating connection due to administrator command");
 
     private final Map<String, ConcurrentLinkedQueue<Double>> millis = new ConcurrentSkipListMap<>();
     private final Map<String, String> harms = new ConcurrentSkipListMap<>();
@@ -52,7 +55,7 @@ final class Logbook {
 
     /** Each error and crash in a server's log is a harm, also if no client has noticed it. */
     void readLog(String server, String log) {
-        TROUBLE.matcher(log).results().forEach(line -> harm(
+        TROUBLE.matcher(HARMLESS.matcher(log).replaceAll("")).results().forEach(line -> harm(
                 "a server logs " + line.group().replaceAll("\\b[0-9A-F]*[0-9][0-9A-F]*\\b", "N"), "on " + server));
     }
 

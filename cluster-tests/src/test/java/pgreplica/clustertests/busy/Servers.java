@@ -30,7 +30,7 @@ import pgreplica.harness.run.SlowSyncs;
  * gigabytes.
  */
 final class Servers implements AutoCloseable {
-    private static final int DISK_MEGABYTES = 800;
+    private static final int DISK_MEGABYTES = 1000;
     private static final int SLOW_LINK_MEGABITS = 20;
 
     /** With five nodes, all standbys but one confirm this much later, and each of them later than the one before. */
