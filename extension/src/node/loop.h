@@ -53,6 +53,7 @@ typedef struct PgrLoop
 	bool health_passed;
 	int64 health_failing_ms;
 	int health_grace;
+	XLogRecPtr slots_told_at;
 	int64 slots_told_ms;
 	uint32 n_slots_told;	 /* in "seen", when they were told */
 	uint32 n_receivers_told; /* likewise */

@@ -26,6 +26,9 @@
 
 #define LOGICAL_SLOTS_EVERY_MS 200
 #define SLOTS_EVERY_MS 10000
+/* The standbys keep all WAL behind the positions that they were last told, so much WAL makes those due sooner. */
+#define BUSY_SLOTS_EVERY_MS 1000
+#define BUSY_WAL_BYTES (64 * 1024 * 1024)
 
 void
 pgr_loop_tell_next_start(PgrLoop *loop)
@@ -216,16 +219,19 @@ void
 pgr_loop_tell_slots(PgrLoop *loop, int64 now)
 {
 	PgrSlotWish slots[PGR_COPIED_SLOTS];
+	int every_ms =
+		loop->seen.flushed_lsn - loop->slots_told_at >= BUSY_WAL_BYTES ? BUSY_SLOTS_EVERY_MS : SLOTS_EVERY_MS;
 	int n;
 
 	if (loop->broken || loop->seen.phase != PGR_POSTGRES_PRIMARY ||
-		(now < loop->slots_told_ms + SLOTS_EVERY_MS && loop->n_slots_told == loop->seen.n_slots &&
+		(now < loop->slots_told_ms + every_ms && loop->n_slots_told == loop->seen.n_slots &&
 		 loop->n_receivers_told == loop->seen.n_receivers))
 		return;
 	n = pgr_slots_to_copy(slots);
 	if (n < 0)
 		return;
 	loop->slots_told_ms = now;
+	loop->slots_told_at = loop->seen.flushed_lsn;
 	loop->n_slots_told = loop->seen.n_slots;
 	loop->n_receivers_told = loop->seen.n_receivers;
 	pgr_event_slots_seen(&loop->event, slots, n);

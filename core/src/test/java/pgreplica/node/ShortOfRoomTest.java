@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.Lsn;
+import pgreplica.node.message.Action;
 import pgreplica.node.message.Action.MakeRoom;
 import pgreplica.node.message.Event.KeptWal;
 import pgreplica.node.message.Event.WalDisk;
@@ -76,6 +77,17 @@ class ShortOfRoomTest {
         assertThat(givenUp(cluster, "n1", slow(N2, 2700), slow(N3, 2700))).isEmpty();
         assertThat(givenUp(cluster, "n1", unread(N2, 2700, LONG_MILLIS))).as("it answers, and is cloned").isEmpty();
         assertThat(givenUp(cluster, "n1", slow(N2, 2701), slow(N3, 2600))).containsExactly(N2);
+    }
+
+    @Test
+    void aStandbyMovesItsSpareSlotsBeforeTheyKeepTooMuch() {
+        var cluster = SmallCluster.founded(3);
+        for (long megabytes : List.of(900L, 901L)) {
+            cluster.run(1000);
+            cluster.done.clear();
+            givenUp(cluster, "n3", spare(megabytes));
+            assertThat(cluster.last("n3", Action.EnsureSlots.class).isPresent()).isEqualTo(megabytes > 900);
+        }
     }
 
     @Test

@@ -17,6 +17,15 @@ public final class SlotsOfNodes {
     private SlotsOfNodes() {}
 
     public static void keepSlots(Turn turn) {
+        keepSlots(turn, false);
+    }
+
+    /** A standby moves its slots for other nodes only now and then. In a burst of WAL that alone could cost them. */
+    static void hurry(Turn turn) {
+        if (turn.observed.isStandby()) keepSlots(turn, true);
+    }
+
+    private static void keepSlots(Turn turn, boolean hurries) {
         boolean hasData = turn.isMember() && (turn.observed.isPrimary() || turn.observed.isStandby())
                 && turn.instance.explained().contains(turn.observed.timeline());
         if (!hasData || turn.operation.restarting()) return;
@@ -25,7 +34,8 @@ public final class SlotsOfNodes {
                 && turn.cluster.required().isPresent();
         long interval = turn.settings.electionTimeoutMillis() * (decodes ? 1L : 10L);
         long age = turn.now - turn.slots.atMillis();
-        boolean due = age >= interval || age >= turn.settings.heartbeatMillis() && nodeWaitsForItsSlot(turn);
+        boolean due = age >= interval
+                || age >= turn.settings.heartbeatMillis() && (hurries || nodeWaitsForItsSlot(turn));
         if (!due && !turn.factsChanged()) return;
         var slots = new ArrayList<Slot>();
         int majority = turn.raft.configuration().majority();

@@ -43,6 +43,7 @@ public final class WalRoom {
     }
 
     private void judge() {
+        if (mostBytes > Division.quotient(limitBytes(), 3)) SlotsOfNodes.hurry(turn);
         var oldest = oldestIfThatFreesWal();
         var lacksRoom = lackingRoom(oldest);
         var names = new ArrayList<String>();
