@@ -141,7 +141,7 @@ class NewSessionsTest {
     }
 
     private static String balanceByLibpq(Node first, Node second) {
-        return Exec.run(List.of(first.program("psql"), "-XAtc", "table account", hosts(first, second)),
+        return Exec.run(first.command("psql", "-XAtc", "table account", hosts(first, second)),
                 Map.of("PGUSER", "app", "PGPASSWORD", first.application().password()), "").strip();
     }
 
