@@ -12,7 +12,11 @@
 #include "postgres.h"
 #include "base/compat.h"
 
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
 #include "access/xlog.h"
+#include "catalog/pg_database.h"
 #include "miscadmin.h"
 #include "postmaster/interrupt.h"
 #include "replication/slot.h"
@@ -285,6 +289,25 @@ pgr_slotsync_conninfo(char *conninfo, size_t size, char **why)
 static walrcv_exec_fn original_exec;
 
 /*
+ * A slot of a database whose creation this standby has not replayed yet would end the worker with an error, and no
+ * slot would be copied for ten seconds.  The query ends with its conditions, and runs in a transaction.
+ */
+static void
+ask_only_for_known_databases(StringInfo query)
+{
+	Relation databases = table_open(DatabaseRelationId, AccessShareLock);
+	SysScanDesc scan = systable_beginscan(databases, InvalidOid, false, NULL, 0, NULL);
+	HeapTuple row;
+
+	appendStringInfoString(query, " AND datoid = ANY ('{0");
+	while (HeapTupleIsValid(row = systable_getnext(scan)))
+		appendStringInfo(query, ",%u", ((Form_pg_database) GETSTRUCT(row))->oid);
+	appendStringInfoString(query, "}')");
+	systable_endscan(scan);
+	table_close(databases, AccessShareLock);
+}
+
+/*
  * After a change of the primary, a copy can be ahead of the primary's slot until the reader is back.  Postgres raises
  * an error for that, and synchronizes none of the later slots.  So the query answers with the position of the copy,
  * which the reader has confirmed to an earlier primary, and Postgres leaves that position as it is.
@@ -307,6 +330,8 @@ exec_with_own_positions(WalReceiverConn *conn, const char *query, const int n_ty
 			appendStringInfo(&changed, " WHEN slot_name = '%s' THEN GREATEST(" POSITION ", '%X/%X')",
 							 NameStr(slot.data.name), LSN_FORMAT_ARGS(slot.data.confirmed_flush));
 	appendStringInfo(&changed, " ELSE " POSITION " END%s", query + strlen(FIRST_COLUMNS POSITION));
+	if (PgrAmSlotSync())
+		ask_only_for_known_databases(&changed);
 	result = original_exec(conn, changed.data, n_types, types);
 	pfree(changed.data);
 	return result;

@@ -18,10 +18,11 @@ import pgreplica.harness.Node;
 import pgreplica.harness.wire.Session;
 import pgreplica.harness.wire.SqlFailure;
 
-/** PostgreSQL's replay fails if it has to drop a slot that the slot sync worker has not finished copying. */
+/** Databases come and go while the slot sync worker copies their slots. */
 @Tag("cluster")
 @Tag("essential")
 class DroppedDatabaseTest {
+    /** PostgreSQL's replay fails if it has to drop a slot that the worker has not finished copying. */
     @Test
     @Guards(P11)
     @Tag("not-witness")
@@ -55,6 +56,30 @@ class DroppedDatabaseTest {
                 }
             }
             for (var other : cluster.others(primary)) assertThat(other.log()).doesNotContain("is active for PID");
+        }
+    }
+
+    @Test
+    @Guards(P11)
+    @Tag("not-witness")
+    void aDatabaseThatIsNotReplayedYetHoldsUpNoOtherCopy() throws IOException {
+        var builder = Cluster.of(3).set("wal_level", "logical");
+        assumeTrue(builder.majorVersion() >= 17, "slots survive a failover since 17");
+        try (var cluster = builder.start()) {
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var standby = cluster.others(primary).getFirst();
+            standby.sql("select pg_wal_replay_pause()");
+            await(standby, "select pg_get_wal_replay_pause_state() = 'paused'");
+            primary.sql("create database tenant");
+            // The worker takes the slots in this order.
+            for (var database : List.of("tenant", "postgres")) {
+                primary.sql(database, "select pg_create_logical_replication_slot('" + database
+                        + "', 'pgoutput', failover => true)");
+            }
+            await(standby, "select count(*) = 1 from pg_replication_slots where slot_name = 'postgres'");
+            standby.sql("select pg_wal_replay_resume()");
+            await(standby, "select count(*) = 1 from pg_replication_slots where slot_name = 'tenant'");
+            assertThat(standby.log()).doesNotContain("database \"tenant\" does not exist");
         }
     }
 
