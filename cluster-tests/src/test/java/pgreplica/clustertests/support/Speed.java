@@ -13,6 +13,10 @@ public final class Speed {
 
     /** This limit where speed is judged; in other runs the common deadline. */
     public static Duration limit(Duration limit) {
-        return Boolean.getBoolean("pgreplica.speed") ? limit : Await.LIMIT;
+        return isJudged() ? limit : Await.LIMIT;
+    }
+
+    public static boolean isJudged() {
+        return Boolean.getBoolean("pgreplica.speed");
     }
 }
