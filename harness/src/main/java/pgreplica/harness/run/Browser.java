@@ -38,7 +38,9 @@ public final class Browser implements AutoCloseable {
 
     private Browser() throws IOException {
         directory = Files.createTempDirectory("pg_replica-browser");
-        driver = Exec.builder(List.of("chromedriver", "--port=0", "--log-level=SEVERE"),
+        // With --port=0 the driver takes a port that is free for IPv6, and fails if it is in use for IPv4.
+        int port = Ports.reserve(1, directory).getFirst();
+        driver = Exec.builder(List.of("chromedriver", "--port=" + port, "--log-level=SEVERE"),
                 Map.of("TMPDIR", directory.toString())).redirectErrorStream(true).start();
         Runtime.getRuntime().addShutdownHook(new Thread(this::close));
     }
@@ -154,6 +156,7 @@ public final class Browser implements AutoCloseable {
         driver.destroyForcibly();
         all.forEach(ProcessHandle::destroyForcibly);
         all.forEach(process -> process.onExit().join());
+        Ports.release(directory);
         Trees.delete(directory);
     }
 }
