@@ -91,23 +91,25 @@ class VirtualAddressTest {
         assumeTrue(Exec.attempt(List.of("sh", "-c", "command -v strace")).ok(), "no strace");
         try (var cluster = Cluster.of(3).set("pg_replica.role_change_command", "echo role=$PGREPLICA_ROLE >&2")
                 .start()) {
-            var primary = cluster.awaitWhole().awaitPrimary();
-            primary.awaitLog("was told role \"primary\"", 0, LIMIT);
-            long mark = primary.logMark();
+            // A primary would switch over first, with children that the delays below hold up, too.
+            var standby = cluster.others(cluster.awaitWhole().awaitPrimary()).getFirst();
+            standby.awaitLog("was told role \"standby\"", 0, LIMIT);
+            long mark = standby.logMark();
             // The parent lives until its child has begun, and exits while the child is in prctl(), before exec().
+            // Only the first call waits: the assistant may also run postgres, whose libraries call prctl() many times.
             var command = new ArrayList<>(List.of("strace", "-f", "--trace=prctl,exit_group",
-                    "--inject=exit_group:delay_enter=1s", "--inject=prctl:delay_enter=3s"));
-            primary.processesTitled("pg_replica assistant").forEach(pid -> command.add("--attach=" + pid));
+                    "--inject=exit_group:delay_enter=1s", "--inject=prctl:delay_enter=3s:when=1"));
+            standby.processesTitled("pg_replica assistant").forEach(pid -> command.add("--attach=" + pid));
             var strace = new ProcessBuilder(command).start();
             try (var said = strace.errorReader()) {
                 assumeTrue(String.valueOf(said.readLine()).endsWith("attached"), "needs the right to trace a server");
-                primary.stop();
+                standby.stop();
                 assertThat(String.join("\n", said.lines().toList())).containsSubsequence("PR_SET_PDEATHSIG, 0",
                         "exited with 1", "prctl resumed");
             } finally {
                 strace.destroy();
             }
-            primary.awaitLog("role=stopped", mark, LIMIT);
+            standby.awaitLog("role=stopped", mark, LIMIT);
         }
     }
 
