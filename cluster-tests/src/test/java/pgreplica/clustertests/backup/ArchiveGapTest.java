@@ -13,6 +13,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 
 import org.junit.jupiter.api.Tag;
@@ -139,8 +140,13 @@ class ArchiveGapTest {
             assertThat(first.log()).doesNotContain("archive command failed");
             awaitWholeArchive(cluster, first);
 
-            second.stop();
+            // The archiver of the server that stops is still at work when the handover has ended.
+            slow = Files.createFile(second.files().home().resolve(SLOW));
+            var stopped = CompletableFuture.runAsync(second::stop);
             var third = cluster.awaitPrimaryOtherThan(second);
+            commitSegment(third);
+            Files.delete(slow);
+            stopped.join();
             awaitWholeArchive(cluster, third);
             assertThat(third.sql("select failed_count from pg_stat_archiver").single()).isEqualTo("0");
             second.start();
