@@ -22,8 +22,8 @@ final class Jobs {
     /** Gives about 1 MB of WAL for each 1,000 rows. */
     private static final String ROWS = "select i, md5(i::text), repeat('x', 900) from generate_series(1, %d) i";
 
-    /** An import writes about 400 MB of WAL. That is more than a third of a disk, and leaves a quarter of it free. */
-    private static final int BATCHES = 10;
+    /** An import writes about 570 MB of WAL. That is more than a third of a disk, and leaves a quarter of it free. */
+    private static final int BATCHES = 16;
     private static final int BATCH_ROWS = 35_000;
 
     private final Servers servers;
@@ -40,7 +40,7 @@ final class Jobs {
         run(primary.application(), "create database warehouse", Clients.TABLES);
         warehouse = inDatabase("warehouse");
         run(warehouse, "create table sales (id int, code text, text text)");
-        for (int i = 0; i < 4; i++) {
+        for (int i = 0; i < 6; i++) {
             run(warehouse, "insert into sales " + ROWS.formatted(45_000));
             servers.awaitReplay(servers.standbys());
         }

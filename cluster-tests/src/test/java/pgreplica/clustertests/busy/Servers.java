@@ -30,7 +30,7 @@ import pgreplica.harness.run.SlowSyncs;
  * gigabytes.
  */
 final class Servers implements AutoCloseable {
-    private static final int DISK_MEGABYTES = 1000;
+    private static final int DISK_MEGABYTES = 1300;
     private static final int SLOW_LINK_MEGABITS = 20;
 
     /** With five nodes, all standbys but one confirm this much later, and each of them later than the one before. */
@@ -63,7 +63,7 @@ final class Servers implements AutoCloseable {
     private static ClusterBuilder configured(ClusterBuilder builder) {
         return builder.namespaces().set("max_wal_size", "32MB").set("min_wal_size", "32MB").set("wal_level", "logical")
                 .set("archive_mode", "on").set("archive_command",
-                        "[ ! -e ../../slow ] || sleep 3;"
+                        "[ ! -e ../../slow ] || sleep 10;"
                                 + " test ! -f ../../archive/%f && head -c 64 %p >../../archive/%f");
     }
 
