@@ -20,6 +20,7 @@ import pgreplica.harness.run.Exec;
 /** What stands around the database: the archive, an external standby, a logical reader, and a publisher. */
 final class Outsiders implements AutoCloseable {
     private static final int BACKLOG = 2000;
+    private static final String WAL_AT_REST = "200 MB";
     private static final int SEGMENTS_PER_FILE_ID = 256;
 
     private final Servers servers;
@@ -94,7 +95,18 @@ final class Outsiders implements AutoCloseable {
                 primary.sql("checkpoint");
                 return !primary.sql(released).single().equals("f");
             }, primary::describe);
+            servers.standbys().forEach(this::awaitReleaseOn);
         });
+    }
+
+    /** A standby learns later that the slots and the archive have moved on. The next burst needs its room. */
+    private void awaitReleaseOn(Node node) {
+        Await.condition(node + " has released its WAL", LIMIT, () -> {
+            primary.sql("checkpoint");
+            node.sql("checkpoint");
+            return node.sql("select sum(size) < pg_size_bytes('" + WAL_AT_REST + "') from pg_ls_waldir()").single()
+                    .equals("t");
+        }, node::describe);
     }
 
     /** The monitor reports a lost slot. To wait for that standby would only cost time. */
