@@ -185,7 +185,6 @@ extern void pgr_checkpoint_tend(void);		/* checkpoint.c */
 /* checkpoint_pace.c */
 extern void pgr_pace_begin(void);
 extern void pgr_pace_hurry(void);
-extern bool pgr_pace_finds_no_queue(void); /* the pace is slower than the disk */
 extern bool pgr_pace_awaits_sync(void);	   /* so the child is needed */
 extern void pgr_pace_sync_loop(void);
 

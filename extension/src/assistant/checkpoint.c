@@ -24,7 +24,6 @@
 static struct
 {
 	bool under_way;
-	bool immediate;
 	XLogRecPtr begins_after;
 	int64 asked_ms;
 } checkpoint;
@@ -33,7 +32,7 @@ static void
 request_checkpoint(void *argument)
 {
 	/* Unlogged tables, too: the shutdown would write them while clients wait. */
-	RequestCheckpoint(CHECKPOINT_FORCE | CHECKPOINT_FLUSH_ALL | (checkpoint.immediate ? CHECKPOINT_IMMEDIATE : 0));
+	RequestCheckpoint(CHECKPOINT_FORCE | CHECKPOINT_FLUSH_ALL);
 }
 
 static bool
@@ -84,7 +83,6 @@ pgr_checkpoint_tend(void)
 	if (!checkpoint.under_way)
 	{
 		checkpoint.begins_after = timeline == present ? flushed : InvalidXLogRecPtr;
-		checkpoint.immediate = false;
 		pgr_pace_begin();
 	}
 	written = timeline == present && redo >= checkpoint.begins_after;
@@ -95,9 +93,6 @@ pgr_checkpoint_tend(void)
 		checkpoint.asked_ms = pgr_now_ms();
 		asks = asks || (!written && checkpointer_is_in(WAIT_EVENT_CHECKPOINTER_MAIN));
 	}
-	/* A stop has only 15 s for its checkpoints.  Where the pace protects nobody, it would just cost a rewind. */
-	if (!written && !checkpoint.immediate && pgr_restart_stop_waits() && pgr_pace_finds_no_queue())
-		asks = checkpoint.immediate = true;
 	checkpoint.under_way = !asks || pgr_guarded(request_checkpoint, NULL, detail, sizeof(detail));
 	if (!checkpoint.under_way)
 		pgr_assistant_answer(cell, asked, false, detail);

@@ -36,9 +36,6 @@
 /* The syncs would take most of the time, so the batch grows until one takes longer than a cgroup's slice of 100 ms. */
 #define MOST_BATCH 512
 #define SLOW_SYNC_MS 150
-/* So many quick ones cover 50 MB, which is more than a cgroup lets pass in a burst. */
-#define QUICK_SYNC_MS 25
-#define SYNCS_WITHOUT_QUEUE 16
 #define TURN_MS 20
 /* The checkpointer writes a page in less time than the shortest sleep takes. */
 #define SPINS 2000
@@ -50,7 +47,6 @@ static int ends[2] = {-1, -1};
 static bool awaits_sync = false;
 static int64 asked_ms;
 static int batch = LEAST_BATCH;
-static int quick_syncs = 0; /* in a row */
 
 /* Looks for the request: after the end of a checkpoint, the last answer can stay unread until the next one. */
 bool
@@ -99,7 +95,6 @@ wait_for_sync(void)
 							 TURN_MS, PG_WAIT_EXTENSION);
 	awaits_sync = read(ends[0], &byte, 1) != 1;
 	took_ms = pgr_now_ms() - asked_ms;
-	quick_syncs = took_ms < QUICK_SYNC_MS ? quick_syncs + !awaits_sync : 0;
 	if (!awaits_sync)
 		batch = took_ms > SLOW_SYNC_MS ? Max(batch / 2, LEAST_BATCH) : Min(2 * batch, MOST_BATCH);
 }
@@ -108,13 +103,6 @@ void
 pgr_pace_begin(void)
 {
 	batch = LEAST_BATCH;
-	quick_syncs = 0;
-}
-
-bool
-pgr_pace_finds_no_queue(void)
-{
-	return quick_syncs >= SYNCS_WITHOUT_QUEUE;
 }
 
 /* Works for one turn of the assistant, or until its other tasks are wanted. */

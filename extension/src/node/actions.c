@@ -412,7 +412,7 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 			pgr_shutdown_handed_over();
 			break;
 		case PGR_ACTION_ShutDown:
-			pgr_shutdown_begin(action->ShutDown.receiver);
+			pgr_shutdown_begin(action->ShutDown.receiver, action->ShutDown.whole);
 			plan_restart(loop, PGR_RESTART_FAST);
 			break;
 		case PGR_ACTION_Notice:

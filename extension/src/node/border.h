@@ -524,7 +524,7 @@ extern bool pgr_border_start_event(PgrWriter *to, int64 seed, bool child, char *
 	ACTION(30, MakeRoom, I64(look_id) NAMES(slots) BOOL(at_once) TEXT(warning))                      \
 	ACTION(31, HoldWrites, I64(until_ms))                                                            \
 	ACTION(32, GoOnStopping, )                                                                       \
-	ACTION(33, ShutDown, STR(receiver))                                                              \
+	ACTION(33, ShutDown, STR(receiver) BOOL(whole))                                                  \
 	ACTION(34, HurryReplay, I64(until_ms))                                                           \
 	ACTION(35, PrimaryIsAt, I64(position))                                                           \
 	ACTION(36, ForgetFailure, )                                                                      \

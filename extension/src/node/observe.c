@@ -50,7 +50,6 @@
 #include "state/consent.h"
 #include "state/findings.h"
 #include "state/own_directory.h"
-#include "state/shutdown_record.h"
 
 #define FILE_INTERVAL_MS 1000
 #define CONTROL_INTERVAL_MS 100
@@ -200,6 +199,8 @@ look_at_primary(PgrObservation *out)
 {
 	out->flushed_lsn = GetFlushRecPtr(&out->timeline);
 	out->replayed_lsn = Max(out->flushed_lsn, pgr_wal_written());
+	out->flushed_lsn = Min(out->flushed_lsn, pgr_shutdown_wal_limit());
+	out->replayed_lsn = Min(out->replayed_lsn, pgr_shutdown_wal_limit());
 	out->end_of_wal_proven = true;
 	pgr_wait_look();
 }
@@ -224,8 +225,6 @@ look_at_history(PgrObservation *out)
 	}
 	out->parent_timeline = known.parent;
 	out->fork_lsn = known.fork;
-	if (known.parent != 0 && known.fork == pgr_shutdown_record_end())
-		out->flags |= PGR_FLAG_AFTER_SHUTDOWN;
 }
 
 /* The checkpointer holds this lock while it writes pg_control. */

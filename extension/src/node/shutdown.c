@@ -1,12 +1,13 @@
 /*
  * node/shutdown.c
- *		A primary shuts down before its successor is promoted.
+ *		A primary hands over during its shutdown (decision 40).
  *
- * Then the shutdown checkpoint is the last record of its timeline on every server, and
- * nothing has to be cut off or rewound.  Postgres writes that checkpoint only when all
- * background workers have ended, and the handover needs the leader afterwards.  So the
- * voting loop goes on in a fork of the node worker, the "last voter".  Postgres does not
- * know that process; the postmaster waits for it at its very end (restart/restart.c).
+ * Postgres writes the shutdown checkpoint only when all background workers have ended.  So the node worker stays while
+ * the sessions end and the successor takes over, and the checkpoint comes afterwards.  Where the core wants the
+ * successor to have that checkpoint, too, the worker leaves at once.
+ *
+ * The voting loop then goes on in a fork of the node worker, the "last voter".  Postgres does not know that process;
+ * the postmaster waits for it at its very end (restart/restart.c).
  */
 #include "postgres.h"
 #include "base/compat.h"
@@ -16,22 +17,30 @@
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
+#include "access/xlogarchive.h"
 #include "miscadmin.h"
 #include "replication/walsender.h"
 #include "replication/walsender_private.h"
 #include "storage/ipc.h"
 #include "storage/proc.h"
+#include "storage/procarray.h"
 #include "utils/wait_event.h"
 
 #include "base/clock.h"
 #include "base/control_file.h"
 #include "fence/sync_readers.h"
 #include "node/shutdown.h"
+#include "rejoin/late_checkpoint.h"
 #include "restart/restart.h"
 #include "state/wake.h"
+#include "wal/archive_status.h"
+#include "wal/wal_position.h"
 
-/* Writes pause while the checkpoint waits for a WAL sender, such as one whose subscriber confirms nothing. */
+/* Writes pause while the shutdown waits for a WAL sender, such as one whose subscriber confirms nothing. */
 #define SENDER_PATIENCE_MS 200
+
+/* The shutdown checkpoint waits so long for the archiver to end its work. */
+#define ARCHIVER_PATIENCE_MS 1000
 
 /* After an archive command has ended, the archiver notes that and leaves. */
 #define ARCHIVER_LEAVES_MS 1000
@@ -41,11 +50,14 @@ bool pgr_is_last_voter = false;
 static struct
 {
 	bool begun;
-	bool over;
+	bool whole;			 /* the successor is to get the shutdown checkpoint */
+	bool worker_is_told; /* so all other processes are told to end, too */
+	int64 over_ms;
+	PgrHandedOver at; /* without "whole"; zeros until the successor has confirmed it */
 	WalSnd *sender; /* to the successor; NULL: there is none */
 	pid_t sender_pid;
-	bool told;			/* the core knows whether the successor has the checkpoint */
-	int64 stopping_ms;	/* since when the checkpointer waits for the WAL senders */
+	bool told;			/* the core knows whether the successor has all WAL */
+	int64 stopping_ms;	/* since when the WAL senders are waited for */
 	int64 archiving_ms; /* when an archive command was last seen to run */
 	int last_turns;		/* of the voting loop, after the server has ended */
 } down;
@@ -69,9 +81,10 @@ look_at(WalSnd *sender)
 }
 
 void
-pgr_shutdown_begin(const char *receiver)
+pgr_shutdown_begin(const char *receiver, bool whole)
 {
 	down.begun = true;
+	down.whole = whole;
 	for (int i = 0; i < max_wal_senders; i++)
 	{
 		Sender seen = look_at(&WalSndCtl->walsnds[i]);
@@ -96,7 +109,7 @@ pgr_shutdown_has_begun(void)
 bool
 pgr_shutdown_hands_over(void)
 {
-	return down.begun && !down.over;
+	return down.begun && down.over_ms == 0;
 }
 
 bool
@@ -108,20 +121,39 @@ pgr_shutdown_is_awaited(void)
 void
 pgr_shutdown_handed_over(void)
 {
-	down.over = down.begun;
+	if (pgr_shutdown_hands_over())
+		down.over_ms = pgr_now_ms();
 }
 
-/* Their readers go on at the next primary. */
-static void
-end_senders(bool only_late)
+XLogRecPtr
+pgr_shutdown_wal_limit(void)
 {
+	return down.at.end != InvalidXLogRecPtr ? down.at.end : PG_UINT64_MAX;
+}
+
+typedef enum Senders
+{
+	ALL,
+	OTHERS, /* than the successor's */
+	LATE	/* others that may still write WAL, as a logical one does when it prunes a catalog */
+} Senders;
+
+/* Returns whether there is any.  The readers of those that get SIGTERM go on at the next primary. */
+static bool
+signal_senders(Senders which, int signal_number)
+{
+	bool found = false;
+
 	for (int i = 0; i < max_wal_senders; i++)
 	{
 		Sender seen = look_at(&WalSndCtl->walsnds[i]);
 
-		if (seen.pid != 0 && !(only_late && (seen.stops || seen.pid == down.sender_pid)))
-			(void) kill(seen.pid, SIGTERM);
+		if (seen.pid == 0 || (which != ALL && seen.pid == down.sender_pid) || (which == LATE && seen.stops))
+			continue;
+		found = true;
+		(void) kill(seen.pid, signal_number);
 	}
+	return found;
 }
 
 static bool
@@ -137,7 +169,7 @@ void
 pgr_shutdown_sealed(void)
 {
 	if (down.begun && !checkpoint_is_written())
-		end_senders(false);
+		(void) signal_senders(ALL, SIGTERM);
 }
 
 XLogRecPtr
@@ -146,6 +178,48 @@ pgr_shutdown_received(void)
 	Sender seen = pgr_shutdown_is_awaited() && down.sender != NULL ? look_at(down.sender) : (Sender){0};
 
 	return seen.flushed;
+}
+
+/* Whoever can read a table can write WAL, so the launchers count, too.  The last places are the WAL senders'. */
+static bool
+writers_remain(void)
+{
+	for (int i = 0; i < MaxBackends - max_wal_senders; i++)
+	{
+		PGPROC *proc = &ProcGlobal->allProcs[i];
+		pid_t pid = proc->procLatch.owner_pid;
+
+		if (pid != 0 && BackendPidGetProc(pid) == proc)
+			return true;
+	}
+	return false;
+}
+
+/*
+ * Does what the checkpointer would do before its checkpoint, until the successor has all WAL.  A running checkpoint may
+ * add its records at any time.  So the other readers are ended first, and none of them has more than the successor.
+ */
+static bool
+gets_final_wal(Sender successor)
+{
+	ControlFileData control;
+	PgrHandedOver at;
+
+	if (!down.worker_is_told || writers_remain())
+		return false;
+	/* The assistant and the WAL writer have left. */
+	XLogFlush(pgr_wal_written());
+	if (!successor.stops)
+		WalSndInitStopping();
+	if (signal_senders(LATE, 0) || successor.flushed < pgr_wal_written() || signal_senders(OTHERS, SIGTERM) ||
+		!pgr_control_read(XLOG_CONTROL_FILE, &control))
+		return false;
+	at.checkpoint = control.checkPoint;
+	at.end = GetFlushRecPtr(&at.timeline);
+	if (successor.flushed < pgr_wal_written())
+		return false;
+	down.at = at;
+	return true;
 }
 
 bool
@@ -158,18 +232,37 @@ pgr_shutdown_has_news(bool *confirmed)
 	if (down.sender != NULL)
 		seen = look_at(down.sender);
 	/* In this order: a sender ends only after the checkpoint, and no WAL follows that. */
-	*confirmed = checkpoint_is_written() && seen.flushed >= GetFlushRecPtr(NULL);
+	*confirmed = down.whole ? checkpoint_is_written() && seen.flushed >= GetFlushRecPtr(NULL) : gets_final_wal(seen);
 	if (*confirmed || down.sender == NULL || seen.pid != down.sender_pid)
 		down.told = true;
 	else if (seen.stops && down.stopping_ms == 0)
 		down.stopping_ms = pgr_now_ms();
 	else if (seen.stops && pgr_now_ms() - down.stopping_ms >= SENDER_PATIENCE_MS)
-		end_senders(true);
+		(void) signal_senders(LATE, SIGTERM);
 	return down.told;
 }
 
-void
-pgr_shutdown_fork_last_voter(void)
+/*
+ * The shutdown fills the segment in which the successor took over, and offers it to the archiver.  A standby that reads
+ * the archive would replay that past the fork.  So an archiver that has no other segment left is told to begin no
+ * other file, and true is returned.  One with a backlog comes to this segment last, and finds it set aside.
+ */
+static bool
+keeps_fork_from_archive(void)
+{
+	pid_t archiver = pgr_archiver_waiting_for(WAIT_EVENT_ARCHIVER_MAIN);
+	char name[MAXFNAMELEN];
+
+	if (down.at.end == InvalidXLogRecPtr || !XLogArchivingActive())
+		return true;
+	XLogFileName(name, down.at.timeline, down.at.end / wal_segment_size, wal_segment_size);
+	if (XLogArchiveIsReady(name))
+		(void) pgr_archive_status_set(name, PGR_INHERITED);
+	return archiver != 0 && pgr_archive_status_first(PGR_READY) == 0 && kill(archiver, SIGTERM) == 0;
+}
+
+static void
+fork_last_voter(void)
 {
 	static const int ignored[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2, SIGALRM};
 	sigset_t all, before;
@@ -197,6 +290,19 @@ pgr_shutdown_fork_last_voter(void)
 	for (size_t i = 0; i < lengthof(ignored); i++)
 		(void) signal(ignored[i], SIG_IGN);
 	(void) sigprocmask(SIG_SETMASK, &before, NULL);
+}
+
+void
+pgr_shutdown_worker_is_told(void)
+{
+	down.worker_is_told = true;
+	if (!down.whole && pgr_shutdown_hands_over())
+		return;
+	if (!keeps_fork_from_archive() && pgr_now_ms() - down.over_ms < ARCHIVER_PATIENCE_MS)
+		return;
+	if (down.at.end != InvalidXLogRecPtr)
+		pgr_late_checkpoint_expect(&down.at);
+	fork_last_voter();
 }
 
 /*
@@ -227,7 +333,7 @@ pgr_shutdown_goes_on(void)
 	if (pg_atomic_read_u32(&pgr_restart->operator_stop) == SIGQUIT ||
 		pg_atomic_read_u32(&pgr_restart->mode) == PGR_RESTART_IMMEDIATE)
 		return false;
-	if (!down.over)
+	if (down.over_ms == 0)
 		return true;
 	/* The next primary archives what this server's archiver has left, and one more turn tells it what that is. */
 	if (pg_atomic_read_u32(&pgr_restart->has_ended) != 0)
@@ -235,6 +341,7 @@ pgr_shutdown_goes_on(void)
 		pgr_worker_wake();
 		return XLogArchivingActive() && down.last_turns++ == 0;
 	}
+	(void) keeps_fork_from_archive();
 	if (pgr_restart_is_under_way())
 		hasten_restart();
 	return pgr_restart_is_under_way() || XLogArchivingActive();

@@ -155,7 +155,7 @@ worker_goes_on(void)
 			pgr_handshake_meet_anew();
 	}
 	if (leave && pgr_shutdown_has_begun() && pgr_restart_server_is_stopping())
-		pgr_shutdown_fork_last_voter();
+		pgr_shutdown_worker_is_told();
 	if (!leave || pgr_shutdown_has_begun() || pgr_restart_stop_keeps_worker() || may_precede_a_stop())
 		return true;
 

@@ -1,6 +1,6 @@
 /*
  * rejoin/retract_cut.c
- *		The WAL of a crashed primary ends at the fork.
+ *		The WAL of a former primary ends at the fork.
  *
  * The first eight bytes decide it, for they are written at once or not at all: with
  * them gone no reader finds a record there.  Where the fork begins a segment, the
@@ -17,6 +17,7 @@
 #include "base/files.h"
 #include "base/text.h"
 #include "rejoin/retract_steps.h"
+#include "wal/archive_status.h"
 #include "wal/wal_position.h"
 
 #define FIRST_BYTES 8
@@ -93,7 +94,8 @@ remove_segment(const char *name, const Fork *fork)
 	XLogSegNoOffsetToRecPtr(segment, 0, wal_segment_size, start);
 	if (timeline != fork->timeline || start + wal_segment_size <= fork->at || !holds_what_it_says(path, start))
 		return true;
-	return remove_status(name, ".ready") && remove_status(name, ".done") && (start < fork->at || unlink(path) == 0);
+	return remove_status(name, PGR_READY) && remove_status(name, PGR_INHERITED) && remove_status(name, PGR_DONE) &&
+		   (start < fork->at || unlink(path) == 0);
 }
 
 static bool

@@ -190,8 +190,8 @@ empty_directory(const char *directory)
 }
 
 /* Incremental backups would judge blocks by summaries of WAL that is gone. */
-static bool
-remove_summaries(TimeLineID timeline, XLogRecPtr at)
+bool
+pgr_retract_summaries(TimeLineID timeline, XLogRecPtr at)
 {
 	const char *directory = XLOGDIR "/summaries";
 	uint32 its_timeline, end_high, end_low;
@@ -221,5 +221,5 @@ pgr_retract_repair(const ControlFileData *control, const PgrLostWal *lost, TimeL
 		   clear_later(&offsets, later, checkpoint->oldestMulti) &&
 		   /* Slots remember how far they came; a rewind removes them, too. */
 		   empty_directory("pg_replslot") && empty_directory("pg_logical/snapshots") &&
-		   remove_summaries(timeline, fork);
+		   pgr_retract_summaries(timeline, fork);
 }

@@ -1,6 +1,6 @@
 /*
  * rejoin/retract_steps.h
- *		Between rejoin/retract.c and the files that change something for it.
+ *		The steps with which rejoin/retract.c and rejoin/late_checkpoint.c take WAL back.
  *
  * Each step can be repeated, and none harms a server that starts before the next
  * one: until the WAL is cut, its replay does again what the repairs undo.
@@ -13,6 +13,9 @@
 /* rejoin/retract_repair.c: takes back what the lost WAL did outside of pages.  False with errno set. */
 extern bool pgr_retract_repair(const ControlFileData *control, const PgrLostWal *lost, TimeLineID timeline,
 							   XLogRecPtr fork);
+
+/* The part of that which removes summaries of WAL from behind the fork. */
+extern bool pgr_retract_summaries(TimeLineID timeline, XLogRecPtr fork);
 
 /* rejoin/retract_cut.c: the WAL of this timeline ends at the fork.  False with errno set. */
 extern bool pgr_retract_cut(TimeLineID timeline, XLogRecPtr fork);

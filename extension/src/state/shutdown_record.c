@@ -2,7 +2,7 @@
  * state/shutdown_record.c
  *		Where the last shutdown checkpoint ends that this server has replayed.
  *
- * A timeline that forks there follows a clean shutdown, so the former primary can stream from it without a recovery.
+ * A timeline that forks there follows a clean shutdown, so no reader can have WAL from behind the fork.
  */
 #include "postgres.h"
 

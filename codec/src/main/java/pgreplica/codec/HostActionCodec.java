@@ -203,9 +203,10 @@ public final class HostActionCodec {
             }
             case Action.GoOnStopping() -> out.u8(32);
             case Action.ForgetFailure() -> out.u8(36);
-            case Action.ShutDown(var receiver) -> {
+            case Action.ShutDown(var receiver, var whole) -> {
                 out.u8(33);
                 out.str(receiver);
+                out.bool(whole);
             }
             case Action.LookOften(var untilMillis) -> {
                 out.u8(28);
@@ -344,7 +345,7 @@ public final class HostActionCodec {
             case 31 -> new Action.HoldWrites(in.i64());
             case 32 -> new Action.GoOnStopping();
             case 36 -> new Action.ForgetFailure();
-            case 33 -> new Action.ShutDown(in.str());
+            case 33 -> new Action.ShutDown(in.str(), in.bool());
             case 45 -> new Action.TryLogin(Words.readNode(in), in.bool(), in.bool());
             case 46 -> new Action.TryStart(Words.readNode(in));
             case 34 -> new Action.HurryReplay(in.i64());

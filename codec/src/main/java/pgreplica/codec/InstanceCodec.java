@@ -118,8 +118,7 @@ final class InstanceCodec {
                 | (flags.weakerCommits() ? Flag.WEAKER_COMMITS : 0) | (flags.restored() ? Flag.RESTORED : 0)
                 | (flags.upgraded() ? Flag.UPGRADED : 0) | (flags.keepsData() ? Flag.KEEPS_DATA : 0)
                 | (flags.archiveEnds() ? Flag.ARCHIVE_ENDS : 0) | (flags.awaitsSnapshot() ? Flag.AWAITS_SNAPSHOT : 0)
-                | (flags.onlySessionsFail() ? Flag.ONLY_SESSIONS_FAIL : 0)
-                | (flags.afterShutdown() ? Flag.AFTER_SHUTDOWN : 0);
+                | (flags.onlySessionsFail() ? Flag.ONLY_SESSIONS_FAIL : 0);
     }
 
     private static Flags flagsOf(int bits) {
@@ -128,7 +127,7 @@ final class InstanceCodec {
                 (bits & Flag.NO_SESSIONS) != 0, (bits & Flag.LOG_BLOCKED) != 0, (bits & Flag.WEAKER_COMMITS) != 0,
                 (bits & Flag.RESTORED) != 0, (bits & Flag.UPGRADED) != 0, (bits & Flag.KEEPS_DATA) != 0,
                 (bits & Flag.ARCHIVE_ENDS) != 0, (bits & Flag.AWAITS_SNAPSHOT) != 0,
-                (bits & Flag.ONLY_SESSIONS_FAIL) != 0, (bits & Flag.AFTER_SHUTDOWN) != 0);
+                (bits & Flag.ONLY_SESSIONS_FAIL) != 0);
         if (flagBits(flags) != bits) throw new Malformed("unknown observation flags");
         return flags;
     }

@@ -56,7 +56,6 @@ public final class SharedNumbers {
         /** The standby streams, and PostgreSQL accepts no connections yet. */
         int AWAITS_SNAPSHOT = 4096;
         int ONLY_SESSIONS_FAIL = 8192;
-        int AFTER_SHUTDOWN = 16384;
     }
 
     /** What the event TaskDone is about. */

@@ -49,12 +49,11 @@ public record Observation(
      * @param archiveEnds      the recovery of restored or copied data has run out of WAL, has failed, or has stalled
      * @param awaitsSnapshot   it streams, and accepts no connections until it knows all of the primary's transactions
      * @param onlySessionsFail the observation's failure is that of the trial session, and there is no other
-     * @param afterShutdown    the timeline forks from its parent right behind a shutdown checkpoint
      */
     public record Flags(boolean rebuiltStandby, boolean minimumRecoveryPending, boolean fsyncOff,
             boolean workUnfinished, boolean probeFailed, boolean noNewSessions, boolean logBlocked,
             boolean weakerCommits, boolean restored, boolean upgraded, boolean keepsData, boolean archiveEnds,
-            boolean awaitsSnapshot, boolean onlySessionsFail, boolean afterShutdown) {
+            boolean awaitsSnapshot, boolean onlySessionsFail) {
         public static final Flags NONE = new Flags(false, false, false, false, false, false);
 
         /** With a server log that takes messages, and no weaker commits. */
@@ -69,7 +68,7 @@ public record Observation(
                 boolean probeFailed, boolean noNewSessions, boolean logBlocked, boolean weakerCommits,
                 boolean restored) {
             this(rebuiltStandby, minimumRecoveryPending, fsyncOff, workUnfinished, probeFailed, noNewSessions,
-                    logBlocked, weakerCommits, restored, false, false, false, false, false, false);
+                    logBlocked, weakerCommits, restored, false, false, false, false, false);
         }
 
         public boolean ails() {

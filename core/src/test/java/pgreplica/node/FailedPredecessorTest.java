@@ -5,18 +5,17 @@ import static pgreplica.node.Calls.request;
 
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
-import pgreplica.instance.Observation.Flags;
 import pgreplica.node.message.Action;
+import pgreplica.node.message.Event;
 import pgreplica.node.message.SyncWish;
 import pgreplica.node.message.SyncWish.Mode;
 
-/** With {@code quorum_available}, a new primary does not wait for a predecessor that has not shut down cleanly. */
+/** With {@code quorum_available}, a new primary does not wait for its predecessor. */
 class FailedPredecessorTest {
-    static final Flags AFTER_SHUTDOWN = new Flags(false, false, false, false, false, false, false, false, false,
-            false, false, false, false, false, true);
-
     private SmallCluster cluster;
 
     /** The last nodes are the witnesses. */
@@ -51,22 +50,13 @@ class FailedPredecessorTest {
         assertThat(standbysOf("n2")).isZero();
     }
 
-    @Test
-    void aPredecessorThatHasShutDownIsWaitedFor() {
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aPlannedChangeDoesNotWaitForTheFormerPrimary(boolean stops) {
         start(3, 1, 0);
-        cluster.member("n2").flags = AFTER_SHUTDOWN;
         cluster.member("n1").ignores = Action.Follow.class::isInstance;
-        cluster.give("n1", request(1, "switchover", "n2"));
-        primaryAfter(4500, "none");
-        primaryAfter(3000, "n2");
-    }
-
-    @Test
-    void aSwitchoverWhoseShutdownWasCutDoesNotWait() {
-        start(3, 1, 0);
-        cluster.member("n1").ignores = action -> action instanceof Action.Follow || action instanceof Action.ShutDown;
-        cluster.give("n1", request(1, "switchover", "n2"));
-        primaryAfter(4000, "n2");
+        cluster.give("n1", stops ? new Event.HandoverSeen(0, false, true) : request(1, "switchover", "n2"));
+        primaryAfter(1000, "n2");
     }
 
     @Test

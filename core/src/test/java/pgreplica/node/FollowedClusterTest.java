@@ -490,7 +490,7 @@ class FollowedClusterTest {
         assertThat(ask("n1", "follow_cluster").ok()).isTrue();
         cluster.run(100);
         assertThat(cluster.last("n1", Action.HoldWrites.class)).isPresent();
-        assertThat(cluster.last("n1", Action.ShutDown.class)).contains(new Action.ShutDown("follower_b2"));
+        assertThat(cluster.last("n1", Action.ShutDown.class)).contains(new Action.ShutDown("follower_b2", true));
         assertThat(cluster.last("n1", Action.Restart.class)).map(Action.Restart::immediate).contains(false);
         cluster.run(AGES);
         assertThat(cluster.open()).isEmpty();

@@ -71,7 +71,7 @@ class FoundingTest {
             used(name, 9000, 4, 0x1000000);
             writtenBy("n1", name);
             cluster.member(name).flags = new Flags(false, false, false, false, false, false, false, false, false,
-                    upgraded, false, false, false, false, false);
+                    upgraded, false, false, false, false);
         }
         cluster.member("n1").wasPrimary = true;
     }

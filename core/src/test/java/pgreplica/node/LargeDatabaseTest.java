@@ -27,6 +27,19 @@ class LargeDatabaseTest {
         cluster.member("n1").ignores = work::isInstance;
     }
 
+    /** The next primary will need n1, so the handover begins with a checkpoint. */
+    private void slowCheckpoint() {
+        found(SyncWish.Mode.QUORUM, true);
+        slow(Action.Checkpoint.class);
+    }
+
+    /** The same for a stop, which hands over only while n3 answers. */
+    private void thirdNodeHasNoStream() {
+        found(SyncWish.Mode.QUORUM, false);
+        cluster.member("n3").showsAs = _ -> "nobody";
+        cluster.run(6000);
+    }
+
     private void progress(int seconds) {
         for (int i = 0; i < seconds; i++) {
             cluster.give("n1", new Event.Progressed());
@@ -63,7 +76,7 @@ class LargeDatabaseTest {
     @ParameterizedTest
     @ValueSource(strings = {"n1", "n3"})
     void clientsWriteDuringALongCheckpointAndTheCallerHearsOfIt(String caller) {
-        slow(Action.Checkpoint.class);
+        slowCheckpoint();
         cluster.give(caller, request(1, "switchover", "n2"));
         progress(100);
         assertThat(cluster.open()).contains(N1);
@@ -76,7 +89,7 @@ class LargeDatabaseTest {
     @ParameterizedTest
     @CsvSource({"n1, n1, 1, n1", "n3, n3, 1, n1", "n3, n1, 1, n2", "n1, n1, 2, n2"})
     void onlyTheCallerCancelsASwitchover(String caller, String canceler, long id, String primary) {
-        slow(Action.Checkpoint.class);
+        slowCheckpoint();
         cluster.give(caller, request(1, "switchover", "n2"));
         progress(3);
         cluster.give(canceler, new Event.Canceled(id));
@@ -87,7 +100,7 @@ class LargeDatabaseTest {
 
     @Test
     void aTargetThatDiesDuringTheCheckpointIsRefusedBeforeWritesStop() {
-        slow(Action.Checkpoint.class);
+        slowCheckpoint();
         cluster.give("n1", request(1, "switchover", "n2"));
         cluster.kill("n2");
         progress(3);
@@ -98,7 +111,6 @@ class LargeDatabaseTest {
     @ParameterizedTest
     @CsvSource({"1000, true", "0, false"})
     void aPrimaryWithASlowDiskAnnouncesTheStallOfItsHandover(int writeMillis, boolean stays) {
-        slow(Action.Checkpoint.class);
         standbysLack(1);
         cluster.give("n1", new Event.WritesSeen(Lsn.ZERO, false, writeMillis, false));
         var term = cluster.member("n2").state.raft().term();
@@ -146,9 +158,38 @@ class LargeDatabaseTest {
         assertThat(cluster.last("n3", Action.Reply.class)).contains(new Action.Reply(1, true, "node n2 is primary"));
     }
 
+    @ParameterizedTest
+    @CsvSource({"QUORUM, false, switchover, 0, false", "OFF, false, switchover, 0, false",
+            "QUORUM, false, stop, 0, false", "QUORUM_AVAILABLE, true, switchover, 1, false",
+            "QUORUM_AVAILABLE, true, failover, 0, false", "QUORUM_AVAILABLE, true, stop, 0, false",
+            "QUORUM, true, switchover, 2, true", "QUORUM, true, failover, 2, true"})
+    void checkpointsAreWaitedForOnlyWhereTheClusterWaitsForThisNode(SyncWish.Mode mode, boolean witness, String how,
+            int checkpoints, boolean whole) {
+        found(mode, witness);
+        slow(Action.Checkpoint.class);
+        cluster.done.clear();
+        cluster.give("n1", how.equals("stop") ? STOP : how.equals("failover") ? request(1, how) : request(1, how, "n2"));
+        for (int i = 0; i < checkpoints; i++) {
+            progress(i == 0 ? 10 : 9);
+            assertThat(stage()).isEqualTo(Stage.CHECKPOINTING);
+            cluster.give("n1", new Event.TaskDone(Event.Task.CHECKPOINT, true, ""));
+        }
+        cluster.run(500);
+        assertThat(cluster.last("n1", Action.ShutDown.class).orElseThrow().whole()).isEqualTo(whole);
+    }
+
+    @Test
+    void theWholeShutdownIsWaitedForIfTheOthersAreNoMajority() {
+        cluster.kill("n3");
+        cluster.run(3000);
+        cluster.give("n1", request(1, "switchover", "n2"));
+        cluster.run(500);
+        assertThat(cluster.last("n1", Action.ShutDown.class).orElseThrow().whole()).isTrue();
+    }
+
     @Test
     void aCheckpointThatHasFailedIsNotRepeated() {
-        slow(Action.Checkpoint.class);
+        slowCheckpoint();
         cluster.give("n1", request(1, "switchover", "n2"));
         progress(2);
         cluster.give("n1", new Event.TaskDone(Event.Task.CHECKPOINT, false, "it cannot write a file"));
@@ -159,6 +200,7 @@ class LargeDatabaseTest {
     @ParameterizedTest
     @CsvSource({"6, CHECKPOINTING", "7, SHUTTING_DOWN"})
     void aCheckpointIsRepeatedOnlyIfItWasClearlyShorterThanTheOneBefore(int seconds, Stage next) {
+        found(SyncWish.Mode.QUORUM, true);
         cluster.member("n1").ignores = it -> it instanceof Action.Checkpoint || it instanceof Action.ShutDown;
         cluster.give("n1", request(1, "switchover", "n2"));
         for (int took : new int[] {10, seconds}) {
@@ -171,7 +213,7 @@ class LargeDatabaseTest {
 
     @Test
     void aCanceledRestartStillRestartsThePrimary() {
-        slow(Action.Checkpoint.class);
+        slowCheckpoint();
         cluster.change("n1", "shared_buffers");
         cluster.run(100);
         cluster.give("n1", request(1, "restart"));
@@ -217,13 +259,16 @@ class LargeDatabaseTest {
     @ParameterizedTest
     @ValueSource(strings = {"stop", "smart", "allow_loss"})
     void whoCannotWaitHandsOverWithin20Seconds(String how) {
+        thirdNodeHasNoStream();
         cluster.member("n1").ignores = it -> it instanceof Action.Checkpoint || it instanceof Action.ShutDown;
         if (how.equals("smart")) cluster.give("n1", new Event.SmartShutdownSeen());
         cluster.give("n1", how.equals("allow_loss") ? request(1, "failover", how) : STOP);
         progress(14);
         assertThat(stage()).isEqualTo(Stage.CHECKPOINTING);
-        progress(5);
-        assertThat(cluster.open().orElseThrow()).isNotEqualTo(N1);
+        progress(2);
+        assertThat(stage()).isEqualTo(Stage.SHUTTING_DOWN);
+        cluster.run(3000);
+        assertThat(cluster.member("n2").state.observed().isPrimary()).isTrue();
     }
 
     @ParameterizedTest
@@ -244,6 +289,7 @@ class LargeDatabaseTest {
 
     @Test
     void aStopSendsItsWalBeforeItFinishesItsCheckpoint() {
+        thirdNodeHasNoStream();
         slow(Action.Checkpoint.class);
         standbysLack(100);
         cluster.give("n1", STOP);
@@ -253,6 +299,7 @@ class LargeDatabaseTest {
 
     @Test
     void clientsWriteWhileTheTargetReceivesAndAnotherCheckpointFollows() {
+        found(SyncWish.Mode.QUORUM, true);
         standbysLack(80);
         cluster.give("n1", request(2, "can_take_over", "n2"));
         assertThat(cluster.last("n1", Action.Reply.class).orElseThrow().text()).contains("must receive 80 MB");

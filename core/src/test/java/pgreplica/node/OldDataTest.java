@@ -316,7 +316,7 @@ class OldDataTest {
 
     private static Observation.Flags restoring(boolean archiveEnds) {
         return new Observation.Flags(false, false, false, false, false, false, false, false, true, false, false,
-                archiveEnds, false, false, false);
+                archiveEnds, false, false);
     }
 
     @Test

@@ -249,16 +249,12 @@ class PlannedHandoverTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"failover", "switchover", "restart", "stop"})
-    void clientsWriteDuringTheCheckpointsAndTheTargetWaitsForTheShutdown(String how) {
-        cluster.member("n1").ignores = action -> action instanceof Action.Checkpoint
-                || action instanceof Action.ShutDown;
+    void theTargetWaitsForTheSessionsAndForNoCheckpoint(String how) {
+        cluster.member("n1").ignores = Action.ShutDown.class::isInstance;
         begin(how);
-        cluster.run(9000);
-        taskDone(Event.Task.CHECKPOINT);
-        assertThat(count(Action.Checkpoint.class)).as("a long one is followed by another").isEqualTo(2);
+        cluster.run(500);
+        assertThat(count(Action.Checkpoint.class)).isZero();
         assertThat(cluster.open()).isEqualTo(N1);
-        assertThat(holds()).isFalse();
-        taskDone(Event.Task.CHECKPOINT);
         drained();
         cluster.run(1000);
         assertThat(count(Action.ShutDown.class)).isOne();
@@ -273,12 +269,9 @@ class PlannedHandoverTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"failover", "stop"})
-    void neitherACheckpointNorAShutdownIsWaitedForForEver(String how) {
-        cluster.member("n1").ignores = action -> action instanceof Action.Checkpoint
-                || action instanceof Action.ShutDown;
+    void aShutdownIsNotWaitedForForEver(String how) {
+        cluster.member("n1").ignores = Action.ShutDown.class::isInstance;
         begin(how);
-        cluster.run(Stage.CHECKPOINTING.limit.millis() - 5);
-        assertThat(holds()).isFalse();
         cluster.run(5);
         drained();
         cluster.run(Stage.SHUTTING_DOWN.limit.millis() - 100);

@@ -64,13 +64,13 @@ class ReadersTest {
                 .isEqualTo(cluster.member("n1").end);
     }
 
-    /** After a clean shutdown, the promoted n2 waits 5 s for a standby before it commits alone. */
+    /** The promoted n2 commits alone only when its server has stopped waiting for a standby, which it puts off. */
     private static SmallCluster losePrimaryBesideAWitness() {
         var pair = new SmallCluster(3, _ -> 3, new SyncWish(SyncWish.Mode.QUORUM_AVAILABLE, 0));
         pair.inside("n3", turn -> turn.settings = SmallCluster.asWitness(turn.settings));
         pair.run(8000);
         pair.done.clear();
-        pair.member("n2").flags = FailedPredecessorTest.AFTER_SHUTDOWN;
+        pair.member("n2").ignores = Action.SetSync.class::isInstance;
         pair.kill("n1");
         pair.run(4000);
         assertThat(pair.member("n2").state.observed().isPrimary()).isTrue();
@@ -84,6 +84,7 @@ class ReadersTest {
         assertThat(pair.last("n2", Action.AllowReads.class)).isEmpty();
         assertThat(pair.last("n2", Action.KeepReaders.class, it -> it.untilMillis() == 0)).isEmpty();
         assertThat(pair.member("n2").state.reported().readersUntilMillis()).isGreaterThan(pair.now + 3000);
+        pair.member("n2").ignores = _ -> false;
         pair.run(5000);
         assertThat(pair.open()).isPresent();
         assertThat(pair.member("n2").state.reported().readersUntilMillis()).isZero();

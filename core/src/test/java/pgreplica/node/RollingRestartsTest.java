@@ -84,7 +84,7 @@ class RollingRestartsTest {
         cluster.give("n1", request(7, "restart"));
         for (int i = 0; i < 2000 && restarted().isEmpty(); i++) cluster.run(1);
         cluster.member("n2").flags = new Flags(false, false, false, false, false, false, false, false, false, false,
-                false, false, true, false, false);
+                false, false, true, false);
         // Its replay goes on all the time.
         for (int i = 0; i < 61; i++) {
             cluster.member("n1").end = new Lsn(cluster.member("n1").end.value() + 1000);

@@ -143,7 +143,7 @@ final class SmallCluster {
             pristine = true;
             keepsData = true;
             flags = new Observation.Flags(false, false, false, false, false, false, false, false, false, false, true,
-                    false, false, false, false);
+                    false, false, false);
         }
 
         Observation observation() {

@@ -519,7 +519,7 @@ final class Host {
             case Action.HurryReplay _ -> load.hurryReplay();
             case Action.GoOnStopping() -> planned.goOnStopping();
             case Action.ForgetFailure() -> postgres.promotion.forgetFailure();
-            case Action.ShutDown(var receiver) -> planned.shutDown(receiver);
+            case Action.ShutDown(var receiver, var whole) -> planned.shutDown(receiver, whole);
             case Action.Remember memory -> postgres.observer.memory = Optional.of(memory);
             case Action.AllowDecoding(var end) -> load.decodableEnd = end.value();
             case Action.BypassMistakenFiles _, Action.ForUsers _ -> {}

@@ -20,6 +20,8 @@ final class PlannedWork {
     private int stoppedStart = -1;
     /** The start of the server that shuts down for a handover. */
     private int shutStart = -1;
+    private boolean owesCheckpoint;
+    private boolean hasNotedEnd;
     private long holds;
     private int logins;
 
@@ -58,15 +60,29 @@ final class PlannedWork {
         return shutStart == host.postgres.startNumber();
     }
 
-    /** Some checkpoints take longer than the core waits (node/shutdown.c). */
-    void shutDown(String receiver) {
+    /** Some sessions and checkpoints take longer to end than the core waits (node/shutdown.c). */
+    void shutDown(String receiver, boolean whole) {
         shutStart = host.postgres.startNumber();
+        owesCheckpoint = !whole;
+        hasNotedEnd = false;
         host.world.history.stopsInOrder(host);
-        host.postgres.later(dice.between(10, dice.chance(0.9) ? 200 : 5000) + writeDirtyPages(false), () -> {
-            host.postgres.writeShutdownCheckpoint();
+        long millis = dice.between(10, dice.chance(0.9) ? 200 : 5000) + (whole ? writeDirtyPages(false) : 0);
+        host.postgres.later(millis, () -> {
+            if (whole) host.postgres.writeShutdownCheckpoint();
+            else host.postgres.flushBuffers();
             awaitReceiver(receiver);
             host.postgres.later(ALARM_MILLIS, this::endShutdown);
         });
+    }
+
+    /**
+     * Writes the checkpoint that has waited for the handover, and returns how long that takes. One that the next start
+     * takes back (rejoin/late_checkpoint.c) is left out.
+     */
+    long writeLateCheckpoint() {
+        if (!shutsDown() || !owesCheckpoint) return 0;
+        if (!hasNotedEnd) host.postgres.writeShutdownCheckpoint();
+        return Math.min(writeDirtyPages(false), ALARM_MILLIS);
     }
 
     /** Returns how long that takes. Meanwhile clients change a third as many pages again. */
@@ -81,6 +97,7 @@ final class PlannedWork {
     private void awaitReceiver(String receiver) {
         long flushed = host.postgres.flushedBy(receiver);
         boolean has = flushed >= host.postgres.wal().end();
+        hasNotedEnd = has;
         if (!has && flushed > 0) host.postgres.later(5, () -> awaitReceiver(receiver));
         else host.give(new Event.TaskDone(Event.Task.SHUTDOWN, has, has ? "" : "it does not stream any more"));
     }

@@ -318,12 +318,13 @@ final class Postgres {
         host.history.restarts();
         if (ordered.work() != Work.NONE) data.unfinishedWork = Optional.of(ordered);
         long archiving = host.planned.shutsDown() ? host.archiver.shutdownMillis() : 0;
+        long checkpointing = host.planned.writeLateCheckpoint();
         int mine = ++start;
         promotion.forget();
         long stopping = ordered.immediate() ? dice.between(1, 30) : dice.between(20, 300);
         phase = Phase.STOPPING;
         observer.lookForAwaited();
-        after(stopping + archiving, mine, () -> {
+        after(stopping + checkpointing + archiving, mine, () -> {
             // A fast shutdown writes a checkpoint, which flushes the WAL before it.
             if (!ordered.immediate()) buffers.flush(data.wal);
             data.inProduction &= ordered.immediate();
@@ -503,7 +504,6 @@ final class Postgres {
     void writeShutdownCheckpoint() {
         buffers.write(120);
         buffers.flush(data.wal);
-        data.wal.branch().shutdowns().add(data.wal.end());
         data.inProduction = false;
         look();
     }
@@ -531,7 +531,7 @@ final class Postgres {
         // Some of the simulated clients always commit without a quorum.
         var flags = new Flags(false, minimumRecoveryPending, host.storage.fsyncOff, data.unfinishedWork.isPresent(),
                 diskFails(), host.load.keepsSessionsOut, host.load.blocksLog, false, data.restored, false, false, false,
-                false, false, data.wal.forksAfterShutdown());
+                false, false);
         if (phase == Phase.DOWN) {
             return new Observation(former.waits() ? Phase.STARTING : Phase.DOWN, 0, Timeline.NONE, Lsn.ZERO, Lsn.ZERO,
                     false, false, "",

@@ -17,14 +17,8 @@ final class Wal {
      * The WAL that follows one promotion, or one initdb.
      *
      * @param recordEnds where complete records end
-     * @param shutdowns  those of them that are shutdown checkpoints
      */
-    record Branch(long id, int timeline, int parentTimeline, long start, TreeSet<Long> recordEnds,
-            TreeSet<Long> shutdowns) {
-        Branch(long id, int timeline, int parentTimeline, long start, TreeSet<Long> recordEnds) {
-            this(id, timeline, parentTimeline, start, recordEnds, new TreeSet<>());
-        }
-
+    record Branch(long id, int timeline, int parentTimeline, long start, TreeSet<Long> recordEnds) {
         long completeUpTo(long lsn) {
             var end = recordEnds.floor(lsn);
             return end == null ? start : end;
@@ -66,10 +60,6 @@ final class Wal {
 
     long completeEnd() {
         return branch().completeUpTo(end());
-    }
-
-    boolean forksAfterShutdown() {
-        return pieces.size() > 1 && pieces.get(pieces.size() - 2).branch().shutdowns().contains(branch().start());
     }
 
     /** The primary writes one record. */

@@ -36,11 +36,16 @@ public final class NextQuorum {
 
     /** As {@link #needsThisNode}, but a standby counts only if it has a stream from here that has not stalled. */
     public static boolean hasTooFewStreams(Turn turn) {
+        return needed(turn) > 0 && streams(turn) <= needed(turn);
+    }
+
+    /** How many standbys have a stream from the primary here that has not stalled. */
+    public static int streams(Turn turn) {
         int streams = 0;
         for (var node : Membership.standbys(turn)) {
             if (Quorum.hasStream(turn, node) && !Quorum.hasLongStalled(turn, node)) streams++;
         }
-        return needed(turn) > 0 && streams <= needed(turn);
+        return streams;
     }
 
     /** In the other modes, or after the removal of nodes, a new primary lowers the number that commits wait for. */

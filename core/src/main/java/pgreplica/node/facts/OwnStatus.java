@@ -90,7 +90,8 @@ public final class OwnStatus {
         return switch (turn.leaving.stage()) {
             case AWAITING_SESSIONS ->
                 "all sessions to end, and new ones are refused (smart shutdown); a fast shutdown switches over now";
-            case CHECKPOINTING, SHUTTING_DOWN -> "a checkpoint";
+            case CHECKPOINTING -> "a checkpoint";
+            case SHUTTING_DOWN -> "its last WAL to be written, and to reach the next primary";
             case AWAITING_REPLAY -> "a standby to replay its WAL";
             case DRAINING -> "open transactions, up to pg_replica.handover_patience";
             case SENDING, NOTING_END -> "standbys to receive the rest of the WAL";

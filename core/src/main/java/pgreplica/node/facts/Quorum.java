@@ -226,10 +226,10 @@ public final class Quorum {
 
     /**
      * With {@code quorum_available}: whether this primary has not served yet, and could have its quorum only with the
-     * node that it has replaced. Without a clean shutdown that node needs a recovery first, if it returns at all.
+     * node that it has replaced. That node has to end and to replay its WAL first, if it returns at all.
      */
     private static boolean needsFailedPredecessor(Turn turn, SyncSet sync) {
-        if (inEffect(turn) != SyncWish.Mode.QUORUM_AVAILABLE || turn.observed.flags().afterShutdown()
+        if (inEffect(turn) != SyncWish.Mode.QUORUM_AVAILABLE
                 || turn.cluster.latest().filter(last -> last.fork().isEmpty()).isEmpty())
             return false;
         var former = turn.cluster.appointmentOf(turn.observed.parentTimeline()).map(Appointment::node);

@@ -32,7 +32,7 @@ public final class OtherSite {
                     "no server of the other cluster receives WAL from here, and it " + turn.other.cluster().words());
         }
         turn.log("follow_cluster() on request: the other cluster gets everything");
-        Preparation.begin(turn, Cause.OTHER_SITE, FollowedCluster.PRIMARY);
+        Preparation.begin(turn, Cause.OTHER_SITE, FollowedCluster.PRIMARY, false);
         return Optional.empty();
     }
 

@@ -269,7 +269,7 @@ public final class RollingRestart {
             }
             turn.restarts = turn.restarts.with(Optional.of(round.told(turn.now, 0)));
             turn.log("restart on request: handing over to " + target.get() + " in a switchover");
-            Preparation.begin(turn, Cause.RESTART, target.get());
+            Preparation.begin(turn, Cause.RESTART, target.get(), false);
         } else if (isOverdue(turn, round)) {
             end(turn, false, turn.self() + " " + obstacle(turn, turn.self()).orElse(""));
         }

@@ -47,7 +47,7 @@ public final class Stop {
             if (turn.leaving instanceof HandingOver) return;
             var target = SwitchoverTarget.best(turn).get();
             turn.log("the server is told to stop: switching over to " + target);
-            Preparation.begin(turn, Cause.STOP, target);
+            Preparation.begin(turn, Cause.STOP, target, true);
         }
     }
 

@@ -59,7 +59,7 @@ public final class Switchover {
         turn.log(request.asked().name() + " on request: switching over to " + target.get());
         // A primary that fails its health check may not be able to end its transactions.
         if (request.isAutomatic()) beginAtOnce(turn, target.get());
-        else Preparation.begin(turn, Cause.REQUEST, target.get());
+        else Preparation.begin(turn, Cause.REQUEST, target.get(), anybody);
         return Optional.empty();
     }
 
@@ -74,7 +74,7 @@ public final class Switchover {
         var target = SwitchoverTarget.best(turn);
         if (target.isEmpty() || !Stages.mayBegin(turn) || turn.syncing.target().isPresent()) return;
         turn.log("the priority here is 0: switching over to " + target.get());
-        Preparation.begin(turn, Cause.REQUEST, target.get());
+        Preparation.begin(turn, Cause.REQUEST, target.get(), false);
     }
 
     /** Why a handover could not begin now; empty if it could. */

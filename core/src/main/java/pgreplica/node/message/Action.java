@@ -199,10 +199,13 @@ public sealed interface Action {
 
     /**
      * PostgreSQL's fast shutdown begins, while this node goes on voting and its server counts as a primary, until
-     * {@link Restart} or {@link GoOnStopping}. {@link Event.TaskDone} tells whether this receiver has got the shutdown
-     * checkpoint. Afterwards the server starts again, unless an operator has stopped it.
+     * {@link Restart} or {@link GoOnStopping}. {@link Event.TaskDone} tells whether this receiver has got all WAL.
+     * Afterwards the server starts again, unless an operator has stopped it.
+     *
+     * @param whole that WAL includes the shutdown checkpoint. Otherwise the checkpoint waits for the end of the handover,
+     *              and the next start takes it back.
      */
-    record ShutDown(String receiver) implements Plain {}
+    record ShutDown(String receiver, boolean whole) implements Plain {}
 
     /** The host has all written WAL flushed, and looks often until every standby has confirmed it. */
     record FlushWal() implements Plain {}

@@ -116,7 +116,7 @@ public final class OwnServer {
             case SLOTS -> "replication slots could not be brought into order";
             case IDENTITY -> "the data directory's identity could not be written";
             case SYNC -> "synchronous_standby_names could not be set";
-            case SHUTDOWN -> "the shutdown checkpoint did not reach the next primary";
+            case SHUTDOWN -> "the last WAL did not reach the next primary";
             case LOGIN -> "a trial login failed";
             case START_TRIAL -> "the trial of the next start failed";
         };

@@ -54,7 +54,10 @@ public sealed interface Leaving {
     /** The stages of a handover, in their order. */
     sealed interface Step {}
 
-    /** @param formerTookMillis how long the checkpoint before this one took, with the wait for standbys after it */
+    /**
+     * @param formerTookMillis how long the checkpoint before this one took, with the wait for standbys after it; 0: no
+     *                         other one is to follow
+     */
     record Checkpointing(long askedAtMillis, long formerTookMillis) implements Step {}
 
     /**
@@ -79,7 +82,7 @@ public sealed interface Leaving {
     /** @param tooFewStreams when it began, too few other standbys streamed to confirm the target's commits */
     record ShuttingDown(boolean tooFewStreams) implements Step {}
 
-    /** The target has the shutdown checkpoint, or is not waited for any longer. */
+    /** The target has all WAL, or is not waited for any longer. */
     record Transferring() implements Step {}
 
     default Stage stage() {

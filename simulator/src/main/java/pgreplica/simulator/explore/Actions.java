@@ -81,8 +81,11 @@ final class Actions {
                 if (untilMillis > 0) draft.enqueue(new Item.Draining(index));
             }
             case Action.GoOnStopping() -> draft.enqueue(new Item.Stopping(index));
-            case Action.Checkpoint() -> draft.enqueue(new Item.Checkpointing(index));
-            case Action.TryLogin _ -> {} // Answered with the checkpoint that is asked for beside it.
+            // One item answers a handover's trial login, and the checkpoint that may be asked for beside it.
+            case Action.Checkpoint() -> draft.enqueueOnce(new Item.Checkpointing(index));
+            case Action.TryLogin(_, _, var isOfHandover) -> {
+                if (isOfHandover) draft.enqueueOnce(new Item.Checkpointing(index));
+            }
             case Action.TryStart _ -> {} // No search calls restart().
             case Action.ShutDown _ -> draft.enqueue(new Item.ShuttingDown(index));
             case Action.WriteIdentity(var identity) -> {
