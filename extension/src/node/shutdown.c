@@ -66,6 +66,7 @@ typedef struct Sender
 {
 	pid_t pid; /* 0: it has ended, and "flushed" is its last word */
 	bool stops;
+	XLogRecPtr sent;
 	XLogRecPtr flushed;
 } Sender;
 
@@ -75,7 +76,7 @@ look_at(WalSnd *sender)
 	Sender seen;
 
 	SpinLockAcquire(&sender->mutex);
-	seen = (Sender){sender->pid, sender->state == WALSNDSTATE_STOPPING, sender->flush};
+	seen = (Sender){sender->pid, sender->state == WALSNDSTATE_STOPPING, sender->sentPtr, sender->flush};
 	SpinLockRelease(&sender->mutex);
 	return seen;
 }
@@ -135,7 +136,7 @@ typedef enum Senders
 {
 	ALL,
 	OTHERS, /* than the successor's */
-	LATE	/* others that may still write WAL, as a logical one does when it prunes a catalog */
+	LATE	/* others that have WAL left to send, or may write some, as a logical one does when it prunes a catalog */
 } Senders;
 
 /* Returns whether there is any.  The readers of those that get SIGTERM go on at the next primary. */
@@ -147,8 +148,9 @@ signal_senders(Senders which, int signal_number)
 	for (int i = 0; i < max_wal_senders; i++)
 	{
 		Sender seen = look_at(&WalSndCtl->walsnds[i]);
+		bool is_late = !seen.stops || (!down.whole && seen.sent < pgr_wal_written());
 
-		if (seen.pid == 0 || (which != ALL && seen.pid == down.sender_pid) || (which == LATE && seen.stops))
+		if (seen.pid == 0 || (which != ALL && seen.pid == down.sender_pid) || (which == LATE && !is_late))
 			continue;
 		found = true;
 		(void) kill(seen.pid, signal_number);
@@ -315,7 +317,7 @@ hasten_restart(void)
 	int64 now = pgr_now_ms();
 	pid_t archiver = pgr_archiver_waiting_for(WAIT_EVENT_ARCHIVE_COMMAND);
 
-	end_senders(false);
+	(void) signal_senders(ALL, SIGTERM);
 	if (archiver != 0)
 		down.archiving_ms = now;
 	if (now - (int64) pg_atomic_read_u64(&pgr_restart->requested_ms) < PGR_FAST_LIMIT_MS)

@@ -98,14 +98,14 @@ class LastPositionTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void aStopThatIsKilledBeforeTheFenceClosesKeepsTheEarlierCommits(boolean inCheckpoint) {
-        cluster.member("n1").ignores = action -> inCheckpoint && action instanceof Action.Checkpoint;
+    void aStopThatIsKilledBeforeTheFenceClosesKeepsTheEarlierCommits(boolean prepares) {
+        cluster.member("n1").ignores = action -> prepares && action instanceof Action.TryLogin;
         standbysLag();
         cluster.run(10);
         tellToStop(2000);
         cluster.run(100);
         assertThat(cluster.open()).contains(N1);
-        assertThat(reason()).startsWith("the shutdown waits for " + (inCheckpoint ? "a checkpoint" : "open trans"));
+        assertThat(reason()).startsWith("the shutdown waits for " + (prepares ? "a standby" : "open trans"));
         isWaitedFor(cluster);
     }
 

@@ -200,7 +200,7 @@ class PendingOperationTest {
                 Event.Task.SLOTS, "replication slots could not be brought into order",
                 Event.Task.IDENTITY, "the data directory's identity could not be written",
                 Event.Task.SYNC, "synchronous_standby_names could not be set",
-                Event.Task.SHUTDOWN, "the shutdown checkpoint did not reach the next primary",
+                Event.Task.SHUTDOWN, "the last WAL did not reach the next primary",
                 Event.Task.LOGIN, "a trial login failed",
                 Event.Task.START_TRIAL, "the trial of the next start failed"));
         for (var task : Event.Task.values()) {

@@ -86,14 +86,14 @@ class StalledStandbyTest {
     }
 
     @Test
-    void aStallThatOnlyTheCheckpointShowsStopsNoWrites() {
+    void aStallThatOnlyThePreparationShowsStopsNoWrites() {
         var primary = cluster.member("n1");
-        primary.ignores = Action.Checkpoint.class::isInstance;
+        primary.ignores = Action.TryLogin.class::isInstance;
         cluster.run(7000);
         cluster.give("n1", request(1, "failover"));
         write(200);
         primary.ignores = _ -> false;
-        cluster.give("n1", new Event.TaskDone(Event.Task.CHECKPOINT, true, ""));
+        cluster.give("n1", new Event.TaskDone(Event.Task.LOGIN, true, ""));
         cluster.run(4000);
         assertThat(cluster.last("n1", Action.SetLease.class, lease -> lease.untilMillis() == 0)).isEmpty();
         cluster.run(3000);

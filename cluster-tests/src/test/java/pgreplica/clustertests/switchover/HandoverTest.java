@@ -25,6 +25,7 @@ import pgreplica.clustertests.support.SentStatement;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.HarnessException;
+import pgreplica.harness.Layout;
 import pgreplica.harness.Node;
 import pgreplica.harness.NodeStatus;
 import pgreplica.harness.Pool;
@@ -141,7 +142,7 @@ class HandoverTest {
     @Test
     @Guards(P11)
     void aCallOnAStandbyIsNotCanceledByReplay() throws Exception {
-        try (var cluster = Cluster.of(3).set("hot_standby_feedback", "off")
+        try (var cluster = Cluster.of(3).layout(Layout.WITNESS).set("hot_standby_feedback", "off")
                 .set("max_standby_streaming_delay", "0").start()) {
             var former = cluster.awaitPrimary();
             var next = cluster.others(former).getFirst();

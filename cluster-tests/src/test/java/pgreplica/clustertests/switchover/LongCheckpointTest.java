@@ -21,6 +21,7 @@ import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
+import pgreplica.harness.ClusterBuilder;
 import pgreplica.harness.Layout;
 import pgreplica.harness.Node;
 import pgreplica.harness.NodeStatus;
@@ -35,6 +36,11 @@ class LongCheckpointTest {
     /** Changes 25 MB of pages, and adds none. */
     private static final String DIRTY = "update big set n = n + 1 where id % 4 = 0";
 
+    /** The next primary cannot commit without the former one, so a handover begins with checkpoints. */
+    private static ClusterBuilder needingBoth() {
+        return Cluster.of(3).layout(Layout.WITNESS).syncMode("quorum");
+    }
+
     private static Node filled(Cluster cluster) {
         var primary = cluster.awaitPrimary();
         primary.sql("postgres", "create table big with (fillfactor = 50, autovacuum_enabled = off) as select id, "
@@ -44,13 +50,11 @@ class LongCheckpointTest {
     }
 
     /** A transaction that is open in the drain leaves as much to the shutdown as the first checkpoint had. */
-    @ParameterizedTest
-    @ValueSource(booleans = {false, true})
+    @Test
     @Guards(P11)
-    void aLongShutdownIsWaitedForOnlyIfCommitsNeedTheFormerPrimary(boolean witness) throws Exception {
+    void aLongShutdownIsWaitedForIfCommitsNeedTheFormerPrimary() throws Exception {
         assumeTrue(Account.isRoot() && Cgroups.canLimitWrites(), "needs the right to mount and to make cgroups");
-        var builder = witness ? Cluster.of(3).layout(Layout.WITNESS).syncMode("quorum") : Cluster.of(3);
-        try (var cluster = builder.ownDisks(true).set("shared_buffers", "128MB")
+        try (var cluster = needingBoth().ownDisks(true).set("shared_buffers", "128MB")
                 .set("pg_replica.handover_patience", "30s").start();
                 var limits = new Cgroups();
                 var open = Session.open(filled(cluster).superuser("postgres"), LIMIT)) {
@@ -75,15 +79,9 @@ class LongCheckpointTest {
             open.query(DIRTY + "; commit", LIMIT);
 
             assertThat(call.join()).contains("waits for the shutdown of " + former, "node " + next + " is primary");
-            var untilWritable = former.logSince(mark);
             former.awaitStreaming(LIMIT);
-            if (witness) {
-                assertThat(former.logSince(mark)).doesNotContain("takes long", "before the shutdown has ended",
-                        "was interrupted", "rewinding");
-            } else {
-                assertThat(untilWritable).contains("before the shutdown has ended")
-                        .doesNotContain("database system is shut down");
-            }
+            assertThat(former.logSince(mark)).doesNotContain("takes long", "before the shutdown has ended",
+                    "was interrupted", "rewinding");
             assertThat(Checks.dataFileIdentity(former)).as("not cloned").isEqualTo(files);
             Await.condition("it has both updates", LIMIT,
                     () -> former.sql("select sum(n) from big").single().equals("6400"), cluster::describe);
@@ -94,7 +92,7 @@ class LongCheckpointTest {
     @Test
     @Guards(P11)
     void aSwitchoverGoesOnWithoutACheckpointThatFails() throws IOException {
-        try (var cluster = Cluster.of(3).start()) {
+        try (var cluster = needingBoth().start()) {
             var former = cluster.awaitPrimary();
             var next = cluster.others(former).getFirst();
             former.sql("create table stock as select 1 as n");
@@ -112,7 +110,7 @@ class LongCheckpointTest {
     @Test
     @Guards(P11)
     void aCallSaysWhatItWaitsForAndCanBeCanceled() {
-        try (var cluster = Cluster.of(3).start()) {
+        try (var cluster = needingBoth().start()) {
             var primary = cluster.awaitPrimary();
             primary.freezeTitled("checkpointer");
             for (var asked : cluster.nodes().subList(0, 2)) {
@@ -174,29 +172,10 @@ class LongCheckpointTest {
         }
     }
 
-    /** Only a stop has a time limit that the pace of a fast disk could use up. */
-    @ParameterizedTest
-    @ValueSource(booleans = {true, false})
-    @Guards(P11)
-    void onlyAStopMakesItsCheckpointImmediateOnAFastDisk(boolean stops) {
-        try (var cluster = Cluster.of(3).set("shared_buffers", "512MB").set("max_wal_size", "4GB")
-                .set("pg_replica.allow_unlogged", "on").start()) {
-            var former = cluster.awaitPrimary();
-            former.sql("postgres", "create unlogged table staging with (fillfactor = 10) as select repeat('x', 900) "
-                    + "limit 0; insert into staging select repeat('x', 900) from generate_series(1, 40000)", LIMIT);
-            long mark = former.logMark();
-            if (stops) former.stop();
-            else former.sql("postgres", "select pg_replica.failover()", LIMIT);
-            cluster.awaitPrimaryOtherThan(former);
-            assertThat(former.logSince(mark).matches("(?s).*checkpoint starting: (immediate|fast).*"))
-                    .as(former::describe).isEqualTo(stops);
-        }
-    }
-
     @Test
     @Guards(P11)
     void unloggedTablesAreWrittenBeforeThePause() {
-        try (var cluster = Cluster.of(3).set("pg_replica.allow_unlogged", "on").start()) {
+        try (var cluster = needingBoth().set("pg_replica.allow_unlogged", "on").start()) {
             var former = cluster.awaitPrimary();
             former.sql("create unlogged table staging (filler text); insert into staging select repeat('x', 1000) "
                     + "from generate_series(1, 7000)");
@@ -214,7 +193,7 @@ class LongCheckpointTest {
     @Guards(P11)
     void aShutdownIsWaitedForWhileItsWalIsSentIfCommitsNeedTheFormerPrimary() {
         assumeTrue(Account.isRoot(), "needs network namespaces");
-        try (var cluster = Cluster.of(3).layout(Layout.WITNESS).syncMode("quorum").namespaces()
+        try (var cluster = needingBoth().namespaces()
                 .set("archive_mode", "on").set("archive_command", "true").start()) {
             var former = cluster.awaitPrimary();
             former.sql("select pg_switch_wal(); create table begins_a_segment ()");

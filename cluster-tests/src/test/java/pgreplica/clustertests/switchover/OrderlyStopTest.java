@@ -12,9 +12,9 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
-import java.util.regex.Pattern;
 
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -34,7 +34,7 @@ import pgreplica.harness.run.Account;
 import pgreplica.harness.run.Exec;
 import pgreplica.harness.run.ProcessTable;
 
-/** A primary that hands over in order ends with PostgreSQL's own shutdown, and its timeline ends there, too. */
+/** A primary that hands over in order ends with PostgreSQL's own shutdown, which no other server or reader sees. */
 @Tag("cluster")
 class OrderlyStopTest {
     /** The successor does not wait for the archiver, and the stop does. */
@@ -48,10 +48,12 @@ class OrderlyStopTest {
             former.signalPostmaster("INT");
             var next = cluster.awaitPrimaryOtherThan(former);
             assertThat(former.postmaster()).as("the stop waits for the archiver").isPresent();
+            awaitFilledSegment(former, next);
             archive.release();
             awaitDown(former);
             archive.assertWhole();
-            assertEndsAtTheFork(former, next);
+            assertIsShutDown(former);
+            archive.assertLacksTheFork(next);
             assertComesBackWithoutRecovery(cluster, former, former.logMark(), former::start);
         }
     }
@@ -64,10 +66,12 @@ class OrderlyStopTest {
             var archive = new SlowArchive(cluster, former);
             long mark = former.logMark();
             former.sql("select pg_replica.failover()");
-            assertEndsAtTheFork(former, cluster.awaitPrimaryOtherThan(former));
+            var next = cluster.awaitPrimaryOtherThan(former);
+            awaitFilledSegment(former, next);
             archive.release();
             assertComesBackWithoutRecovery(cluster, former, mark, () -> {});
             archive.assertWhole();
+            archive.assertLacksTheFork(next);
         }
     }
 
@@ -130,8 +134,7 @@ class OrderlyStopTest {
             if (standbysLag) former.awaitLog("the next primary must have the WAL", 0, LIMIT);
             cluster.others(former).forEach(Node::thaw);
             awaitDown(former);
-            assertThat(Exec.run(former.command("pg_controldata", former.files().data().toString())))
-                    .containsPattern("state: +shut down\n");
+            assertIsShutDown(former);
             former.start();
             assertThat(cluster.awaitWhole().awaitPrimary().sql("app", "select count(*) from late").single())
                     .isEqualTo("300000");
@@ -157,7 +160,8 @@ class OrderlyStopTest {
             awaitDown(former);
             var next = cluster.awaitPrimaryOtherThan(former);
             assertThat(next.sql("app", "select count(*) from late").single()).isEqualTo("1");
-            assertEndsAtTheFork(former, next);
+            assertIsShutDown(former);
+            assertComesBackWithoutRecovery(cluster, former, former.logMark(), former::start);
         }
     }
 
@@ -185,10 +189,15 @@ class OrderlyStopTest {
                         () -> !former.sql("app", "select pg_relation_size('big')").single().equals("0"),
                         former::describe);
                 former.stop();
-                assertEndsAtTheFork(former, cluster.awaitPrimaryOtherThan(former));
+                var next = cluster.awaitPrimaryOtherThan(former);
                 assertThat(reader.waitFor(LIMIT)).isTrue();
-                assertThat(output).content().as("it was told that it has everything")
-                        .contains("replication stream was terminated before stop point");
+                var name = segmentOfFork(next);
+                var own = next.sql("select pg_walfile_name(max(fork_lsn::pg_lsn) + 1), (pg_walfile_name_offset("
+                        + "max(fork_lsn::pg_lsn))).file_offset from pg_replica.history()").values().getFirst();
+                var expected = Files.readAllBytes(next.files().data().resolve("pg_wal").resolve(own.getFirst()));
+                Arrays.fill(expected, Integer.parseInt(own.getLast()), expected.length, (byte) 0);
+                assertThat(Arrays.mismatch(Files.readAllBytes(directory.resolve(name + ".partial")), expected))
+                        .as("it has all WAL up to the fork, and no other").isEqualTo(-1);
             } finally {
                 reader.destroyForcibly().waitFor();
             }
@@ -236,15 +245,26 @@ class OrderlyStopTest {
         void assertWhole() {
             for (var segment : segments) assertThat(directory.resolve(segment)).hasSize(bytes);
         }
+
+        void assertLacksTheFork(Node next) {
+            assertThat(directory.resolve(segmentOfFork(next))).doesNotExist();
+        }
     }
 
-    private static void assertEndsAtTheFork(Node former, Node next) {
-        var control = Exec.run(former.command("pg_controldata", former.files().data().toString()));
-        assertThat(control).containsPattern("state: +shut down\n");
-        var checkpoint = Pattern.compile("Latest checkpoint location: +(\\S+)").matcher(control).results()
-                .findFirst().orElseThrow().group(1);
-        assertThat(next.sql("select max(fork_lsn::pg_lsn) > '" + checkpoint + "' from pg_replica.history()").single())
-                .as("the successor has the shutdown checkpoint\n" + former.describe()).isEqualTo("t");
+    /** The name of that segment on the former timeline. */
+    private static String segmentOfFork(Node next) {
+        var own = next.sql("select pg_walfile_name(max(fork_lsn::pg_lsn) + 1) from pg_replica.history()").single();
+        return "%08X".formatted(Integer.parseInt(own.substring(0, 8), 16) - 1) + own.substring(8);
+    }
+
+    private static void awaitFilledSegment(Node former, Node next) {
+        var status = former.files().data().resolve("pg_wal/archive_status/" + segmentOfFork(next) + ".inherited");
+        Await.condition("the last segment is set aside", LIMIT, () -> Files.exists(status), former::describe);
+    }
+
+    private static void assertIsShutDown(Node node) {
+        assertThat(Exec.run(node.command("pg_controldata", node.files().data().toString())))
+                .containsPattern("state: +shut down\n");
     }
 
     /** The start after a crash syncs every file of the data directory. */
@@ -252,7 +272,8 @@ class OrderlyStopTest {
         start.run();
         former.awaitStreaming(LIMIT);
         cluster.awaitWhole();
-        assertThat(former.logSince(mark)).contains("database system was shut down at").doesNotContain("rewinding to ");
+        assertThat(former.logSince(mark)).contains("database system was shut down in recovery at")
+                .doesNotContain("rewinding to ");
     }
 
     private static void awaitDown(Node node) {
