@@ -5,7 +5,7 @@
  * Its data files have nothing that the successor lacks.  Only pg_control and the end of the WAL name checkpoints that
  * the cluster never had.  So pg_control gets the checkpoint before them, and the WAL is cut.  That is the data of a
  * standby which was stopped there.  The note only says where to look: an operator may have changed the data since, so
- * each condition is checked on disk.  Decision 40 has the reasons from PostgreSQL's source.
+ * each condition is checked on disk.  Decision 60 has the reasons from PostgreSQL's source.
  */
 #include "postgres.h"
 #include "base/compat.h"

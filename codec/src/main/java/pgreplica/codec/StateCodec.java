@@ -120,6 +120,7 @@ final class StateCodec {
         out.i64(prepared.noStreamSinceMillis());
         out.bool(prepared.noted());
         out.optional(prepared.replaced(), ClusterCodec::writeRequired);
+        Words.writeTimeline(out, prepared.quiet());
     }
 
     private static void writeHealth(ByteWriter out, NodeState.Health health) {

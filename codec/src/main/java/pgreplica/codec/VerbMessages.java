@@ -86,6 +86,7 @@ final class VerbMessages {
             case PeerMessage.LogInAgain() -> request(out, NO_ID, "log_in_again", words);
             case PeerMessage.SiteGivenUp() -> request(out, NO_ID, "site_given_up", words);
             case PeerMessage.ShutsDown() -> request(out, NO_ID, "shuts_down", words);
+            case PeerMessage.ReturnsSoon() -> request(out, NO_ID, "returns_soon", words);
             case PeerMessage.RequestWaits(var id, var text) ->
                 request(out, NO_ID, "request_waits", List.of(Long.toString(id), text));
             case PeerMessage.RequestCanceled(var id) ->
@@ -135,6 +136,7 @@ final class VerbMessages {
             case "log_in_again" -> new PeerMessage.LogInAgain();
             case "site_given_up" -> new PeerMessage.SiteGivenUp();
             case "shuts_down" -> new PeerMessage.ShutsDown();
+            case "returns_soon" -> new PeerMessage.ReturnsSoon();
             case "request_waits" -> new PeerMessage.RequestWaits(Words.number(word(words, 0), 10), word(words, 1));
             case "request_canceled" -> new PeerMessage.RequestCanceled(Words.number(word(words, 0), 10));
             case "catch_up" -> new PeerMessage.CatchUp();

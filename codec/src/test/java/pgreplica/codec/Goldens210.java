@@ -6,6 +6,7 @@ import java.util.List;
 import pgreplica.base.Lsn;
 import pgreplica.base.Timeline;
 import pgreplica.node.message.Frontier;
+import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.ArchiveIsAt;
 import pgreplica.node.message.PeerMessage.CommitsEnd;
 import pgreplica.node.message.PeerMessage.SiteGivenUp;
@@ -16,6 +17,7 @@ final class Goldens210 {
 
     static List<Golden> all() {
         return List.of(message("site-given-up", new SiteGivenUp()),
+                message("returns-soon", new PeerMessage.ReturnsSoon()),
                 message("archive-is-at", new ArchiveIsAt(new Frontier(new Timeline(7), 11, 13, 17, 12), true)),
                 message("weaker-commits-end", new CommitsEnd(new Timeline(3), new Lsn(0x3000148), true)));
     }

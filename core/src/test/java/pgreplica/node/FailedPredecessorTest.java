@@ -6,7 +6,7 @@ import static pgreplica.node.Calls.request;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
+import org.junit.jupiter.params.provider.CsvSource;
 import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.node.message.Action;
@@ -14,7 +14,7 @@ import pgreplica.node.message.Event;
 import pgreplica.node.message.SyncWish;
 import pgreplica.node.message.SyncWish.Mode;
 
-/** With {@code quorum_available}, a new primary does not wait for its predecessor. */
+/** With {@code quorum_available}, a new primary does not wait for a predecessor that needs long to come back. */
 class FailedPredecessorTest {
     private SmallCluster cluster;
 
@@ -51,12 +51,24 @@ class FailedPredecessorTest {
     }
 
     @ParameterizedTest
-    @ValueSource(booleans = {false, true})
-    void aPlannedChangeDoesNotWaitForTheFormerPrimary(boolean stops) {
+    @CsvSource({"stop, 0, n2", "failover, 0, n2", "switchover, 2000, n2", "switchover, 0, none"})
+    void onlyTheFormerPrimaryOfAQuietSwitchoverIsWaitedFor(String how, int checkpointMillis, String primary) {
         start(3, 1, 0);
-        cluster.member("n1").ignores = Action.Follow.class::isInstance;
-        cluster.give("n1", stops ? new Event.HandoverSeen(0, false, true) : request(1, "switchover", "n2"));
-        primaryAfter(1000, "n2");
+        cluster.member("n1").ignores = action -> action instanceof Action.Follow || action instanceof Action.Checkpoint;
+        cluster.give("n1", how.equals("stop") ? new Event.HandoverSeen(0, false, true)
+                : how.equals("failover") ? request(1, how) : request(1, how, "n2"));
+        cluster.run(checkpointMillis);
+        cluster.give("n1", new Event.TaskDone(Event.Task.CHECKPOINT, true, ""));
+        primaryAfter(1000, primary);
+        primaryAfter(6500, "n2");
+    }
+
+    @Test
+    void aCrashAfterAQuietSwitchoverThatWasGivenUpIsNotWaitedFor() {
+        start(3, 1, 0);
+        cluster.inside("n2", turn -> turn.prepared = turn.prepared.quietOn(turn.observed.timeline()));
+        losePrimary();
+        primaryAfter(2000, "n2");
     }
 
     @Test

@@ -86,14 +86,18 @@ class StalledStandbyTest {
     }
 
     @Test
-    void aStallThatOnlyThePreparationShowsStopsNoWrites() {
-        var primary = cluster.member("n1");
-        primary.ignores = Action.TryLogin.class::isInstance;
+    void aStandbyThatHasAllWalNeedsNoStream() {
         cluster.run(7000);
         cluster.give("n1", request(1, "failover"));
+        cluster.run(500);
+        assertHandedStraightTo("n2");
+    }
+
+    @Test
+    void aStallThatOnlyTheLastCommitShowsStopsNoWrites() {
+        cluster.run(7000);
         write(200);
-        primary.ignores = _ -> false;
-        cluster.give("n1", new Event.TaskDone(Event.Task.LOGIN, true, ""));
+        cluster.give("n1", request(1, "failover"));
         cluster.run(4000);
         assertThat(cluster.last("n1", Action.SetLease.class, lease -> lease.untilMillis() == 0)).isEmpty();
         cluster.run(3000);

@@ -10,6 +10,7 @@ import pgreplica.base.Lsn;
 import pgreplica.base.NodeId;
 import pgreplica.base.Timeline;
 import pgreplica.cluster.Appointment;
+import pgreplica.cluster.ChangeCause;
 import pgreplica.cluster.SyncSet;
 import pgreplica.cluster.SyncSet.Member;
 import pgreplica.instance.Observation;
@@ -229,7 +230,7 @@ public final class Quorum {
      * node that it has replaced. That node has to end and to replay its WAL first, if it returns at all.
      */
     private static boolean needsFailedPredecessor(Turn turn, SyncSet sync) {
-        if (inEffect(turn) != SyncWish.Mode.QUORUM_AVAILABLE
+        if (inEffect(turn) != SyncWish.Mode.QUORUM_AVAILABLE || isPredecessorBackSoon(turn)
                 || turn.cluster.latest().filter(last -> last.fork().isEmpty()).isEmpty())
             return false;
         var former = turn.cluster.appointmentOf(turn.observed.parentTimeline()).map(Appointment::node);
@@ -241,6 +242,13 @@ public final class Quorum {
             if (!longGone && !member.node().equals(turn.self()) && !member.node().equals(former.get())) others++;
         }
         return others < sync.standbys();
+    }
+
+    /** After a switchover on a quiet database, no commit has to be on one node alone. */
+    private static boolean isPredecessorBackSoon(Turn turn) {
+        return turn.prepared.quiet().equals(turn.observed.parentTimeline())
+                && turn.cluster.latest().flatMap(ChangeCause::of)
+                        .filter(cause -> cause == ChangeCause.SWITCHOVER || cause == ChangeCause.RESTART).isPresent();
     }
 
     /** With {@code quorum_available}: whether commits are about to wait for fewer standbys, or for none. */

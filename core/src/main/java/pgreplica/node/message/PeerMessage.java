@@ -88,6 +88,9 @@ public sealed interface PeerMessage {
     /** The primary has begun the shutdown after which it hands over to the receiver. */
     record ShutsDown() implements PeerMessage {}
 
+    /** The primary hands over to the receiver, and has so little to write and to replay that it is back in a moment. */
+    record ReturnsSoon() implements PeerMessage {}
+
     /** The leader still works on a {@link ForwardedRequest}. The text is for its client. */
     record RequestWaits(long requestId, String text) implements PeerMessage {}
 
