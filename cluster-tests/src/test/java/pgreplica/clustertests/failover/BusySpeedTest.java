@@ -22,18 +22,14 @@ import pgreplica.harness.bench.Storage;
 @Tag("long")
 @Tag("speed")
 class BusySpeedTest {
-    /** It is five times what a shutdown may take, so a pause that includes a checkpoint stands out in one run. */
+    /** A pause that includes such a checkpoint stands out in one run. */
     private static final Duration CHECKPOINT = Duration.ofSeconds(15);
     /** PostgreSQL's own pace would take 270 s. */
     private static final Duration LONGEST_CHECKPOINT = Duration.ofSeconds(90);
-    /** The 3 s of the shutdown, and the election and the promotion on a slow volume. */
-    private static final double LONGEST_PAUSE_MILLIS = 6_000;
     /** With a witness, commits wait 5 s for a standby that goes away. */
     private static final double LONGEST_PAUSE_FOR_A_STANDBY_MILLIS = 9_000;
     /** It is less than those 5 s. */
-    private static final double LONGEST_FAILOVER_MILLIS = 4_500;
-    /** Supervisors commonly kill a server 30 s after they have told it to stop. */
-    private static final double LONGEST_STOP_MILLIS = 27_000;
+    private static final double LONGEST_PAUSE_MILLIS = 4_500;
 
     @ParameterizedTest
     @CsvSource({"THREE, volume, crash switchover stop", "THREE, cgroup, crash switchover", "THREE, link, lost stop",
@@ -59,9 +55,11 @@ class BusySpeedTest {
                 checks.assertThat(now.pause()).as("the pause, " + run)
                         .isLessThanOrEqualTo(results.getLast().pause() * 1.25 + 3_000)
                         .isLessThanOrEqualTo(longestPause(layout, event));
+                if (event != Case.crash && event != Case.lost)
+                    checks.assertThat(now.rewound()).as("a rewind, " + run).isFalse();
                 if (event == Case.stop) {
                     checks.assertThat(now.replaced().orElseThrow()).as("the next primary, " + run)
-                            .isLessThanOrEqualTo(LONGEST_STOP_MILLIS);
+                            .isLessThanOrEqualTo(LONGEST_PAUSE_MILLIS);
                 }
             }
         }
@@ -69,10 +67,7 @@ class BusySpeedTest {
     }
 
     private static double longestPause(Layout layout, Case event) {
-        return switch (event) {
-            case crash, lost -> LONGEST_FAILOVER_MILLIS;
-            case switchover, failover -> LONGEST_PAUSE_MILLIS;
-            case reboot, stop -> layout == Layout.WITNESS ? LONGEST_PAUSE_FOR_A_STANDBY_MILLIS : LONGEST_PAUSE_MILLIS;
-        };
+        return layout == Layout.WITNESS && event == Case.reboot ? LONGEST_PAUSE_FOR_A_STANDBY_MILLIS
+                : LONGEST_PAUSE_MILLIS;
     }
 }

@@ -92,7 +92,7 @@ class LongCheckpointTest {
     @Test
     @Guards(P11)
     void aSwitchoverGoesOnWithoutACheckpointThatFails() throws IOException {
-        try (var cluster = needingBoth().start()) {
+        try (var cluster = Cluster.of(3).layout(Layout.WITNESS).start()) {
             var former = cluster.awaitPrimary();
             var next = cluster.others(former).getFirst();
             former.sql("create table stock as select 1 as n");
@@ -110,7 +110,7 @@ class LongCheckpointTest {
     @Test
     @Guards(P11)
     void aCallSaysWhatItWaitsForAndCanBeCanceled() {
-        try (var cluster = needingBoth().start()) {
+        try (var cluster = Cluster.of(3).set("pg_replica.sync_standbys", "2").start()) {
             var primary = cluster.awaitPrimary();
             primary.freezeTitled("checkpointer");
             for (var asked : cluster.nodes().subList(0, 2)) {

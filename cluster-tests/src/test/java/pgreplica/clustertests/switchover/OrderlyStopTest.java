@@ -165,7 +165,7 @@ class OrderlyStopTest {
         }
     }
 
-    /** The statement writes WAL behind the closed fence. */
+    /** The transaction leaves WAL that nobody has flushed, and its end lies behind the closed fence. */
     @Test
     @Guards({P4, P11})
     @Tag("turn")
@@ -184,7 +184,7 @@ class OrderlyStopTest {
                 Await.condition("it streams", LIMIT, () -> former.sql("select count(*) from pg_stat_replication where "
                         + "application_name = 'pg_receivewal' and state = 'streaming'").single().equals("1"),
                         former::describe);
-                SentStatement.send(former, "insert into big select generate_series(1, 100000000)");
+                SentStatement.send(former, "insert into big select generate_series(1, 100); select pg_sleep(600)");
                 Await.condition("the statement writes", LIMIT,
                         () -> !former.sql("app", "select pg_relation_size('big')").single().equals("0"),
                         former::describe);
@@ -225,6 +225,7 @@ class OrderlyStopTest {
                 return Files.exists(directory.resolve("begun"));
             }, primary::describe);
             for (int i = 0; i < 3; i++) segments.add(fillSegment(primary));
+            primary.sql("create table begins_a_segment ()");
         }
 
         private static String fillSegment(Node primary) {

@@ -109,6 +109,7 @@ public final class BusyBench {
         add(cell + (result.cloned() ? "back, BY A CLONE, after" : "back after"), "ms", result.back());
         add(cell + "rewinds", "", result.rewound() ? 1 : 0);
         add(cell + "acknowledged rows lost", "", result.lostRows());
+        result.parts().forEach((part, millis) -> add(cell + part, "ms", millis));
     }
 
     private void add(String what, String unit, double value) {

@@ -2,6 +2,7 @@ package pgreplica.harness.bench;
 
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalDouble;
 import pgreplica.harness.Cluster;
@@ -46,9 +47,10 @@ public final class BusySite implements AutoCloseable {
      * @param checkpointed from the first commit of the next primary until its checkpoint has ended; empty if that was
      *                     not waited for
      * @param back         from the event until the former primary streams, or is the primary again
+     * @param parts        of the pause, by the logs
      */
     public record Result(double pause, double twoCopies, OptionalDouble replaced, OptionalDouble checkpointed,
-            double back, boolean rewound, boolean cloned, int lostRows) {}
+            double back, boolean rewound, boolean cloned, int lostRows, Map<String, Double> parts) {}
 
     static final Duration LIMIT = Duration.ofMinutes(10);
 

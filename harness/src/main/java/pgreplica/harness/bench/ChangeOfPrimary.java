@@ -4,6 +4,7 @@ import static pgreplica.harness.bench.BusySite.LIMIT;
 
 import java.time.Duration;
 import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalDouble;
@@ -66,12 +67,14 @@ final class ChangeOfPrimary implements AutoCloseable {
         long resumed = first.map(Acknowledgement::nanos).orElse(backAt);
         var primary = cluster.awaitPrimary();
         String log = former.logSince(mark);
+        var parts = new LinkedHashMap<String, Double>();
+        HandoverBench.profile(log, primary.log(), parts::put);
         return new BusySite.Result(LargeSite.longestPause(rows, began), (Math.max(oneCopyUntil, resumed) - last) / 1e6,
                 first.stream().mapToDouble(row -> (row.nanos() - began) / 1e6).findAny(),
                 checkpointedAt == 0 ? OptionalDouble.empty()
                         : OptionalDouble.of(Math.max(0, checkpointedAt - resumed) / 1e6),
                 (backAt - began) / 1e6, log.contains("rewinding to"), log.contains("clones "),
-                writers.stream().mapToInt(writer -> writer.acknowledgedButMissingFrom(primary).size()).sum());
+                writers.stream().mapToInt(writer -> writer.acknowledgedButMissingFrom(primary).size()).sum(), parts);
     }
 
     /** Returns when the former primary runs again, and some node has committed since the event. */

@@ -114,25 +114,19 @@ public final class HandoverBench {
     }
 
     /** Divides the pause by the logs of both primaries. */
-    private static void profile(String former, String next, BiConsumer<String, Double> note) {
-        var closed = lastLogged(former, "writes are refused here");
-        var shutdown = lastLogged(former, " down, so that its WAL ends")
-                .flatMap(_ -> lastLogged(former, "received fast shutdown request"));
+    static void profile(String former, String next, BiConsumer<String, Double> note) {
+        var closed = lastLogged(former, "writes are refused here: the primary is handing over");
+        var shutdown = lastLogged(former, "received fast shutdown request");
+        var sent = lastLogged(former, "the next primary has all WAL");
         var elected = lastLogged(next, " is elected primary");
+        var promoted = lastLogged(next, "promoted to timeline");
         var opened = lastLogged(next, "writes are accepted here");
-        var checkpoint = lastLogged(former, "checkpoint starting: shutdown");
         between(closed, opened, "pause: from the closed fence to the open one", note);
-        between(closed, elected, "part 1: until the successor is appointed", note);
-        between(closed, shutdown, "part 1a: until the shutdown begins", note);
-        if (shutdown.isPresent()) {
-            var written = lastLogged(former, "checkpoint complete");
-            between(shutdown, checkpoint, "part 1b: sessions and WAL senders stop", note);
-            between(checkpoint, written, "part 1c: the shutdown checkpoint", note);
-            between(written, elected, "part 1d: it is sent, and the election", note);
-            between(closed, written.flatMap(end -> opened.map(at -> at.minus(Duration.between(shutdown.get(), end)))),
-                    "pause without PostgreSQL's shutdown (1b, 1c)", note);
-        }
-        between(elected, opened, "part 2: promotion", note);
+        between(closed, shutdown, "part 1: until the shutdown begins", note);
+        between(shutdown, sent, "part 2: the sessions end, and their WAL is confirmed", note);
+        between(sent, elected, "part 3: the election", note);
+        between(elected, promoted, "part 4: the promotion", note);
+        between(promoted, opened, "part 5: a standby follows, and the fork is recorded", note);
     }
 
     static Optional<LocalDateTime> lastLogged(String log, String words) {
