@@ -7,7 +7,8 @@ EXTENSION = pg_replica
 
 HERE := $(dir $(abspath $(firstword $(MAKEFILE_LIST))))
 GENERATED ?= $(firstword $(wildcard $(HERE)generated $(HERE)../build/generated))
-SOURCES := $(sort $(wildcard $(HERE)src/*.c $(HERE)src/*/*.c))
+SOURCES := $(sort $(wildcard $(HERE)src/*.c $(HERE)src/*/*.c $(HERE)src/*/*/*.c))
+HOST_HEADERS := $(wildcard $(HERE)src/*.h $(HERE)src/*/*.h $(HERE)src/*/*/*.h)
 
 OBJS = $(patsubst $(HERE)%.c,%.o,$(SOURCES)) page.o generated.o
 EXTRA_CLEAN = $(OBJS:.o=.d)
@@ -53,7 +54,7 @@ $(shell mkdir -p $(sort $(dir $(OBJS))))
 
 -include $(OBJS:.o=.d)
 # One without such a file was made by an earlier release of this file.
-$(filter-out page.o generated.o $(patsubst %.d,%.o,$(wildcard $(OBJS:.o=.d))),$(OBJS)): $(wildcard $(HERE)src/*.h $(HERE)src/*/*.h)
+$(filter-out page.o generated.o $(patsubst %.d,%.o,$(wildcard $(OBJS:.o=.d))),$(OBJS)): $(HOST_HEADERS)
 
 # A server that has the library mapped would crash if the file changed under it: the new one takes its place.
 INSTALL_SHLIB = take_its_place() { $(INSTALL) -m 755 "$$1" "$$2.new" && mv -f "$$2.new" "$$2"; }; take_its_place

@@ -12,8 +12,8 @@
 #include "storage/ipc.h"
 
 #include "assistant/assistant.h"
-#include "assistant/logical_slots.h"
-#include "assistant/wal_room.h"
+#include "assistant/slots/logical_slots.h"
+#include "assistant/slots/wal_room.h"
 #include "base/command_line.h"
 #include "base/process.h"
 #include "before_start.h"

@@ -2,10 +2,10 @@
  * disk_test.c
  *		What the trial writes say of a disk that fails, each time another way.
  *
- * A plain program: it has assistant/disk_probe.c inside, plays the system to it, and needs
+ * A plain program: it has assistant/probes/disk_probe.c inside, plays the system to it, and needs
  * no server.  See run.sh beside it.
  */
-#include "../src/assistant/disk_probe.c"
+#include "../src/assistant/probes/disk_probe.c"
 
 #include <setjmp.h>
 #include <sys/wait.h>

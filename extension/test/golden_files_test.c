@@ -8,7 +8,7 @@
 #include "../src/state/own_directory.c"
 #include "../src/state/restored.c"
 #include "../src/peers/address_file.c"
-#include "../src/assistant/copied_slots.c"
+#include "../src/assistant/slots/copied_slots.c"
 #include "../src/restart/single_user.c"
 
 #include <fcntl.h>

@@ -10,7 +10,7 @@
 #include "common/controldata_utils.h"
 #include "utils/memutils.h"
 
-#include "assistant/wal_room.h"
+#include "assistant/slots/wal_room.h"
 #include "base/control_file.h"
 #include "base/files.h"
 #include "base/guard.h"

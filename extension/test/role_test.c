@@ -2,10 +2,10 @@
  * role_test.c
  *		The last pg_replica.role_change_command that ran to its end was told the role that the server has.
  *
- * A plain program: it has assistant/role_command.c inside, and plays the fence of a primary and the shell.  See run.sh
+ * A plain program: it has role_command.c inside, and plays the fence of a primary and the shell.  See run.sh
  * beside it.
  */
-#include "../src/assistant/role_command.c"
+#include "../src/assistant/commands/role_command.c"
 
 #include "check.h"
 

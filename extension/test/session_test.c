@@ -2,10 +2,10 @@
  * session_test.c
  *		Which answers to a new session say that another server would do better.
  *
- * A plain program: it has assistant/session_probe.c inside, plays the server to it,
+ * A plain program: it has assistant/probes/session_probe.c inside, plays the server to it,
  * and needs none.  See run.sh beside it.
  */
-#include "../src/assistant/session_probe.c"
+#include "../src/assistant/probes/session_probe.c"
 
 #include "check.h"
 

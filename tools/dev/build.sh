@@ -65,7 +65,7 @@ make_extension() {
 # Objects in the directory $1 whose source has moved or gone would be linked all the same.
 remove_orphans() {
     local object source
-    for object in "$1"/src/*.o "$1"/src/*/*.o; do
+    for object in "$1"/src/{,*/,*/*/}*.o; do
         source=extension/${object#"$1/"}
         [ ! -f "$object" ] || [ -f "${source%.o}.c" ] || rm -f "$object" "$1/pg_replica.so"
     done
@@ -114,7 +114,7 @@ write_compile_commands() {
     # shellcheck disable=SC2016 # The variables are make's.
     command=$(make_extension "$BUILD" "$PG_CONFIG" --eval='command: ; @: $(info $(COMPILE.c))' command |
         sed 's/["\\]/\\&/g')
-    for source in "$ROOT"/extension/src/{,*/}*.c; do
+    for source in "$ROOT"/extension/src/{,*/,*/*/}*.c; do
         printf '%s\n{"directory": "%s", "file": "%s", "command": "%s %s"}' \
             "$separator" "$BUILD/extension" "$source" "$command" "$source"
         separator=,

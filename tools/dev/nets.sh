@@ -300,7 +300,7 @@ arm64_syntax() {
     mkdir -p "${header%/*}"
     printf '#include "%s"\n' postgres.h base/compat.h >"$header"
     "${compile[@]}" "$header"
-    "${compile[@]}" -fsyntax-only -include "$header" extension/src/*.c extension/src/*/*.c
+    "${compile[@]}" -fsyntax-only -include "$header" extension/src/{,*/,*/*/}*.c
 }
 
 # The C tests, the twin test and a failover on arm64, by emulation. The command calls itself where gcc is for arm64.

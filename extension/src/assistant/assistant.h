@@ -13,7 +13,7 @@
 #include "replication/slot.h"
 #include "storage/spin.h"
 
-#include "assistant/archive_frontier.h"
+#include "assistant/archive/archive_frontier.h"
 #include "base/text.h"
 #include "runtime/shared_numbers.h"
 #include "settings/settings.h"
@@ -200,7 +200,7 @@ extern bool pgr_slot_is_named_for_a_node(const char *name);
 /* Whether a node of a cluster that follows this one has made it. */
 extern bool pgr_slot_is_of_follower(const ReplicationSlot *slot);
 
-/* assistant/idle_slots.c, at each turn of the assistant: tells PGR_FINDING_IDLE_SLOTS. */
+/* assistant/slots/idle_slots.c, at each turn of the assistant: tells PGR_FINDING_IDLE_SLOTS. */
 extern void pgr_idle_slots_tend(void);
 
 /* A delayed standby connects only when its delay is over.  Only the name of its slot tells it from a lost reader. */
@@ -209,7 +209,7 @@ extern void pgr_idle_slots_tend(void);
 /* In any process: the slots of the nodes that vote, how many, and the majority of all voters; 0: not known. */
 extern uint32 pgr_slots_of_voters(char names[][PGR_NAME_SIZE], int *n);
 
-/* assistant/slots.c, for the assistant alone. */
+/* assistant/slots/slots.c, for the assistant alone. */
 extern bool pgr_slots_arrange(PgrSlotWish *wishes, int n, char *detail, size_t size);
 
 /* On a primary: that function makes no missing slot until a checkpoint that begins from now on is complete. */
@@ -264,7 +264,7 @@ extern bool pgr_assistant_disks_are_well(char *why, size_t why_size);
 /* False when the disk of a tablespace is full.  In a backend. */
 extern bool pgr_disk_tablespaces_have_room(char *value, size_t value_size, char *why, size_t why_size);
 
-/* assistant/log_probe.c: the server log has taken no message for some seconds. */
+/* assistant/probes/log_probe.c: the server log has taken no message for some seconds. */
 extern bool pgr_log_is_blocked(void);
 
 /* In _PG_init: from now on no worker of pg_replica waits for the log.  Each has it take what was kept, now and then. */
@@ -288,8 +288,8 @@ extern bool pgr_assistant_health_is_well(char *value, size_t value_size, char *w
  * Tries the disks again and again, in a process of its own that dies with its
  * parent.
  */
-extern void pgr_probe_loop(void) pg_attribute_noreturn(); /* assistant/disk_probe.c */
-extern void pgr_sessions_probe(void);					  /* assistant/session_probe.c: tells PGR_FINDING_SESSIONS */
+extern void pgr_probe_loop(void) pg_attribute_noreturn(); /* assistant/probes/disk_probe.c */
+extern void pgr_sessions_probe(void);					  /* assistant/probes/session_probe.c: tells PGR_FINDING_SESSIONS */
 
 /*
  * A server that was ended at once has told nobody, and before it is there again
@@ -297,7 +297,7 @@ extern void pgr_sessions_probe(void);					  /* assistant/session_probe.c: tells 
  */
 extern void pgr_role_tell_before_start(void);
 
-/* assistant/login_trial.c, in _PG_init. */
+/* assistant/probes/login_trial.c, in _PG_init. */
 extern void pgr_login_trial_init(void);
 
 /* For the node worker: asks for the login after which the assistant tries the next start.  Does not wait. */

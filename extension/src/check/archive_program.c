@@ -9,7 +9,7 @@
 
 #include "access/xlog.h"
 
-#include "assistant/archive_frontier.h"
+#include "assistant/archive/archive_frontier.h"
 #include "check/subjects.h"
 #include "settings/settings.h"
 

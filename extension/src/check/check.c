@@ -17,10 +17,10 @@
 #include "miscadmin.h"
 #include "utils/guc.h"
 
-#include "assistant/archive_backlog.h"
-#include "assistant/archive_frontier.h"
+#include "assistant/archive/archive_backlog.h"
+#include "assistant/archive/archive_frontier.h"
 #include "assistant/assistant.h"
-#include "assistant/wal_room.h"
+#include "assistant/slots/wal_room.h"
 #include "base/clock.h"
 #include "base/files.h"
 #include "base/text.h"

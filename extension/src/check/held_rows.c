@@ -15,7 +15,7 @@
 #include "replication/slot.h"
 
 #include "assistant/assistant.h"
-#include "assistant/logical_slots.h"
+#include "assistant/slots/logical_slots.h"
 #include "check/subjects.h"
 #include "remote/check_connections.h"
 #include "remote/query.h"

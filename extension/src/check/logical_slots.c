@@ -8,7 +8,7 @@
 
 #include "access/xlog.h"
 
-#include "assistant/logical_slots.h"
+#include "assistant/slots/logical_slots.h"
 #include "check/subjects.h"
 #include "state/node_table.h"
 

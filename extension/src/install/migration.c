@@ -12,7 +12,7 @@
 #include "replication/syncrep.h"
 
 #include "base/own_session.h"
-#include "assistant/logical_slots.h"
+#include "assistant/slots/logical_slots.h"
 #include "check/subjects.h"
 #include "http/http.h"
 #include "install/installation.h"

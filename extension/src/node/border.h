@@ -6,7 +6,7 @@
 #define PGR_BORDER_H
 
 #include "assistant/assistant.h"
-#include "assistant/wal_room.h"
+#include "assistant/slots/wal_room.h"
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "node/observe.h"

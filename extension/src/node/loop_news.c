@@ -10,7 +10,7 @@
 #include "utils/wait_event.h"
 #include "utils/timestamp.h"
 
-#include "assistant/logical_slots.h"
+#include "assistant/slots/logical_slots.h"
 #include "base/clock.h"
 #include "fence/drain.h"
 #include "fence/opening.h"

@@ -26,7 +26,7 @@
 #include "storage/proc.h"
 
 #include "assistant/assistant.h"
-#include "assistant/wal_room.h"
+#include "assistant/slots/wal_room.h"
 #include "base/clock.h"
 #include "base/control_file.h"
 #include "base/files.h"

@@ -27,7 +27,7 @@
 #include "utils/guc.h"
 
 #include "assistant/assistant.h"
-#include "assistant/logical_slots.h"
+#include "assistant/slots/logical_slots.h"
 #include "remote/conninfo.h"
 #include "remote/other_cluster.h"
 #include "receiver/failover_slots.h"

@@ -18,7 +18,7 @@
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
 
-#include "assistant/wal_room.h"
+#include "assistant/slots/wal_room.h"
 #include "base/files.h"
 #include "receiver/first_segment.h"
 #include "settings/settings.h"

@@ -13,7 +13,7 @@
 #include "access/xlogrecovery.h"
 #include "replication/walreceiver.h"
 
-#include "assistant/wal_room.h"
+#include "assistant/slots/wal_room.h"
 #include "receiver/gate.h"
 #include "receiver/room.h"
 

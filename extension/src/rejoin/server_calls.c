@@ -10,7 +10,7 @@
 #include "access/xlog_internal.h"
 #include "common/controldata_utils.h"
 
-#include "assistant/wal_room.h"
+#include "assistant/slots/wal_room.h"
 #include "base/files.h"
 #include "base/guard.h"
 #include "base/program.h"

@@ -281,7 +281,7 @@ ensure_slot(PgrQuery *query)
 	return pgr_query_ask(query, sql, NULL, NULL);
 }
 
-/* No logical slot is copied between sites, so all have the sign of those that are not (assistant/logical_slots.h). */
+/* No logical slot is copied between sites, so all have the sign of those that are not (logical_slots.h). */
 #define LOGICAL_SLOTS_SQL                                                                     \
 	"select coalesce(string_agg('-' || slot_name || ' ', ''), '') from pg_replication_slots " \
 	"where (slot_type = 'logical' or two_phase) and not temporary and slot_name !~ '^pg_[0-9]+_sync_[0-9]+_[0-9]'"

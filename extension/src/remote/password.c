@@ -4,7 +4,7 @@
  *
  * PostgreSQL has one password for a role, and a secret is exchanged node by
  * node.  So the primary keeps the former password for as long as it accepts the
- * former secret (assistant/role_password.c), and whoever is refused tries the
+ * former secret (assistant/sessions/role_password.c), and whoever is refused tries the
  * other one.
  */
 #include "postgres.h"

@@ -143,7 +143,7 @@ pgr_state_directory_lock(char *problem, size_t size)
 }
 
 /*
- * A node whose disk is full has a vote.  The trial writes (assistant/disk_probe.c)
+ * A node whose disk is full has a vote.  The trial writes (assistant/probes/disk_probe.c)
  * keep a file here, and whoever finds no room takes a piece of it and tries again:
  * if somebody else takes that piece first, there is another one.
  */

@@ -19,7 +19,7 @@ record Archive(Job job) {
         return Math.min(KEPT_BYTES, used + disk.bytes(Call.FREE_SPACE, directory) / 2);
     }
 
-    /** The assistant hands these copies in (assistant/archive_backlog.c). */
+    /** The assistant hands these copies in (assistant/archive/archive_backlog.c). */
     private String backlog() {
         return job.stateDirectory + "/unarchived";
     }

@@ -147,7 +147,7 @@ final class Clone {
         var arguments = new ArrayList<>(List.of("--pgdata=" + job.dataDirectory + "/" + CLONE,
                 "--dbname=" + from.conninfo(Source.Kind.WAL_SENDER, ""), "--wal-method=stream", "--checkpoint=fast",
                 "--progress", "--no-password", "--no-sync"));
-        // assistant/archive_frontier.c tells a clone from a backup by this label.
+        // assistant/archive/archive_frontier.c tells a clone from a backup by this label.
         arguments.add("--label=pg_replica clone");
         long rate = new Scan(job.setting("pg_replica.clone_max_rate")).number();
         if (rate > 0) arguments.add("--max-rate=" + Math.max(rate, LEAST_RATE));

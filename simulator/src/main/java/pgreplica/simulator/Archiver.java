@@ -14,7 +14,7 @@ import pgreplica.node.message.Event;
 import pgreplica.node.message.Frontier;
 import pgreplica.simulator.WalArchive.File;
 
-/** One host's part in the archive: PostgreSQL's archiver, the status files, and assistant/archive_frontier.c. */
+/** One host's part in the archive: PostgreSQL's archiver, the status files, and archive_frontier.c. */
 final class Archiver {
     private static final long REPEAT_MILLIS = 1000;
     private static final long FAILURE_MILLIS = 2000;

@@ -2,7 +2,7 @@ package pgreplica.simulator;
 
 import pgreplica.node.message.Event;
 
-/** Pauses of one host's storage, and what the trial writes of assistant/disk_probe.c find. */
+/** Pauses of one host's storage, and what the trial writes of assistant/probes/disk_probe.c find. */
 final class Storage {
     private static final long TRIAL_EVERY_MILLIS = 1500;
     private static final long QUICK_MILLIS = 40;

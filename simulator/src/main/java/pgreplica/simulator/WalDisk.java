@@ -11,7 +11,7 @@ import pgreplica.node.message.Event;
 
 /**
  * The disk of one server's {@code pg_wal}: the slots that keep WAL there, the checkpoints that remove it, and what
- * assistant/wal_room.c does.
+ * assistant/slots/wal_room.c does.
  */
 final class WalDisk {
     static final long SEGMENT_BYTES = 1 << 20;

@@ -38,9 +38,9 @@ record HostSources(Map<String, String> files) {
         return new HostSources(files);
     }
 
-    /** Empty for the files beside the folders. */
+    /** The outermost one; empty for the files beside the folders. */
     static String folderOf(String file) {
-        return file.contains("/") ? file.substring(0, file.lastIndexOf('/')) : "";
+        return file.contains("/") ? file.substring(0, file.indexOf('/')) : "";
     }
 
     Set<String> folders() {
