@@ -12,6 +12,8 @@
 #include "storage/ipc.h"
 
 #include "assistant/assistant.h"
+#include "assistant/probes/log_probe.h"
+#include "assistant/probes/login_trial.h"
 #include "assistant/slots/logical_slots.h"
 #include "assistant/slots/wal_room.h"
 #include "base/command_line.h"

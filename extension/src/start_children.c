@@ -19,7 +19,7 @@
 #include "storage/ipc.h"
 #include "storage/proc.h"
 
-#include "assistant/assistant.h"
+#include "assistant/commands/role_command.h"
 #include "base/clock.h"
 #include "base/process.h"
 #include "base/program.h"

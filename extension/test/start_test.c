@@ -16,7 +16,7 @@
 #include "storage/ipc.h"
 #include "storage/proc.h"
 
-#include "assistant/assistant.h"
+#include "assistant/commands/role_command.h"
 #include "check.h"
 #include "node/worker.h"
 #include "peers/addresses.h"

@@ -17,6 +17,7 @@
 #include "utils/varlena.h"
 
 #include "assistant/assistant.h"
+#include "assistant/slots/copied_slots.h"
 #include "base/files.h"
 #include "check/subjects.h"
 #include "settings/auto_conf.h"

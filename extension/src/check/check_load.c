@@ -27,7 +27,7 @@
 #include "utils/syscache.h"
 #include "utils/timestamp.h"
 
-#include "assistant/assistant.h"
+#include "assistant/slots/slots.h"
 #include "base/files.h"
 #include "base/refuse.h"
 #include "check/subjects.h"

@@ -12,7 +12,7 @@
 #include "nodes/value.h"
 #include "replication/slot.h"
 
-#include "assistant/assistant.h"
+#include "assistant/slots/slots.h"
 #include "check/differences.h"
 #include "check/subjects.h"
 #include "remote/check_connections.h"

@@ -14,8 +14,8 @@
 #include "access/xlog.h"
 #include "replication/slot.h"
 
-#include "assistant/assistant.h"
 #include "assistant/slots/logical_slots.h"
+#include "assistant/slots/slots.h"
 #include "check/subjects.h"
 #include "remote/check_connections.h"
 #include "remote/query.h"

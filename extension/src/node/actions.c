@@ -7,7 +7,11 @@
  */
 #include "postgres.h"
 
+#include "access/xlog.h"
+
 #include "assistant/assistant.h"
+#include "assistant/probes/login_trial.h"
+#include "assistant/wal/wal_questions.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "fence/confirmed.h"

@@ -14,6 +14,8 @@
 
 #include "postmaster/postmaster.h"
 
+#include "assistant/probes/log_probe.h"
+#include "assistant/wal/wal_questions.h"
 #include "base/clock.h"
 #include "fence/fence.h"
 #include "node/border.h"

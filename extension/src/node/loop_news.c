@@ -10,6 +10,8 @@
 #include "utils/wait_event.h"
 #include "utils/timestamp.h"
 
+#include "assistant/commands/role_command.h"
+#include "assistant/slots/copied_slots.h"
 #include "assistant/slots/logical_slots.h"
 #include "base/clock.h"
 #include "fence/drain.h"

@@ -12,6 +12,7 @@
 #include "miscadmin.h"
 #include "storage/proc.h"
 
+#include "assistant/probes/disk_probe.h"
 #include "base/cpu_times.h"
 #include "node/border.h"
 #include "node/loop.h"

@@ -6,6 +6,7 @@
 
 #include "access/transam.h"
 
+#include "assistant/probes/disk_probe.h"
 #include "base/compat.h"
 #include "fence/fence.h"
 #include "node/border.h"

@@ -26,6 +26,8 @@
 #include "storage/proc.h"
 
 #include "assistant/assistant.h"
+#include "assistant/probes/disk_probe.h"
+#include "assistant/probes/log_probe.h"
 #include "assistant/slots/wal_room.h"
 #include "base/clock.h"
 #include "base/control_file.h"

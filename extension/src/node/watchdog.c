@@ -19,7 +19,7 @@
 #include "storage/ipc.h"
 #include "storage/latch.h"
 
-#include "assistant/assistant.h"
+#include "assistant/probes/disk_probe.h"
 #include "base/clock.h"
 #include "fence/fence.h"
 #include "fence/opening.h"

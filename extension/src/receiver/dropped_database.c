@@ -22,7 +22,7 @@
 #include "storage/lmgr.h"
 #include "storage/standby.h"
 
-#include "assistant/assistant.h"
+#include "assistant/slots/slots.h"
 #include "receiver/dropped_database.h"
 
 #define LOOK_EVERY_MS 5

@@ -28,6 +28,7 @@
 
 #include "assistant/assistant.h"
 #include "assistant/slots/logical_slots.h"
+#include "assistant/slots/slots.h"
 #include "remote/conninfo.h"
 #include "remote/other_cluster.h"
 #include "receiver/failover_slots.h"

@@ -13,7 +13,7 @@
 #include "utils/acl.h"
 #include "utils/lsyscache.h"
 
-#include "assistant/assistant.h"
+#include "assistant/sessions/role_password.h"
 #include "base/call_log.h"
 #include "base/hot.h"
 #include "base/refuse.h"

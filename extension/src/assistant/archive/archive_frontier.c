@@ -22,7 +22,11 @@
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
 
+#include "assistant/archive/archive_backlog.h"
+#include "assistant/archive/archive_histories.h"
+#include "assistant/archive/archive_trial.h"
 #include "assistant/assistant.h"
+#include "assistant/slots/slots.h"
 #include "base/clock.h"
 #include "base/files.h"
 #include "restart/restart.h"

@@ -6,7 +6,6 @@
 #define PGR_ARCHIVE_FRONTIER_H
 
 #include "access/xlog_internal.h"
-#include "nodes/pg_list.h"
 
 /* Exists while a restore from an older backup may end early.  No base backup contains a file of this directory. */
 #define PGR_GAP_FILE XLOGDIR "/pg_replica.archive_gap"
@@ -55,12 +54,7 @@ typedef struct PgrArchiveOrder
 extern bool pgr_frontier_look(PgrArchiveLook *look, bool is_last_voter);
 extern void pgr_frontier_order(const PgrArchiveOrder *order);
 
-/* For the assistant; none of these waits for a command. */
+/* In the assistant, at each turn.  It waits for no command. */
 extern void pgr_frontier_tend(void);
-extern void pgr_archive_histories_inherit(List *history, XLogSegNo first); /* archive_histories.c */
-extern void pgr_archive_trial_tend(const PgrArchiveOrder *order);		   /* archive_trial.c */
-extern void pgr_archive_trial_reloaded(void);
-extern bool pgr_archive_backlog_tend(const PgrArchiveOrder *order); /* archive_backlog.c; true: the command runs */
-extern void pgr_archive_backlog_reloaded(void);
 
 #endif /* PGR_ARCHIVE_FRONTIER_H */

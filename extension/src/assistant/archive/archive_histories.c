@@ -14,6 +14,7 @@
 #include "utils/memutils.h"
 
 #include "assistant/archive/archive_frontier.h"
+#include "assistant/archive/archive_histories.h"
 #include "base/files.h"
 #include "base/text.h"
 #include "settings/settings.h"

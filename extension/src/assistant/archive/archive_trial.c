@@ -12,6 +12,7 @@
 
 #include "access/xlog.h"
 
+#include "assistant/archive/archive_trial.h"
 #include "assistant/assistant.h"
 #include "assistant/slots/wal_room.h"
 #include "base/clock.h"

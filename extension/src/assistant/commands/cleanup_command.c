@@ -17,6 +17,7 @@
 #include "utils/wait_event.h"
 
 #include "assistant/assistant.h"
+#include "assistant/commands/cleanup_command.h"
 #include "base/clock.h"
 #include "base/program.h"
 #include "fence/fence.h"

@@ -13,6 +13,7 @@
 #include "access/xlog.h"
 
 #include "assistant/assistant.h"
+#include "assistant/commands/health_check.h"
 #include "base/clock.h"
 #include "base/shell_command.h"
 #include "fence/fence.h"

@@ -19,6 +19,7 @@
 #include "storage/ipc.h"
 
 #include "assistant/assistant.h"
+#include "assistant/commands/role_command.h"
 #include "base/clock.h"
 #include "base/control_file.h"
 #include "base/shell_command.h"

@@ -12,6 +12,8 @@
 #include "utils/memutils.h"
 
 #include "assistant/assistant.h"
+#include "assistant/probes/check_turns.h"
+#include "assistant/slots/idle_slots.h"
 #include "base/clock.h"
 #include "base/process.h"
 #include "state/findings.h"

@@ -19,6 +19,9 @@
 #include "common/file_perm.h"
 
 #include "assistant/assistant.h"
+#include "assistant/probes/disk_probe.h"
+#include "assistant/probes/log_probe.h"
+#include "assistant/probes/session_probe.h"
 #include "base/clock.h"
 #include "base/disk_space.h"
 #include "base/files.h"

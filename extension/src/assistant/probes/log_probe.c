@@ -20,6 +20,7 @@
 #include "postmaster/bgworker.h"
 
 #include "assistant/assistant.h"
+#include "assistant/probes/log_probe.h"
 #include "base/clock.h"
 
 #define BLOCKED_AFTER_MS 8000

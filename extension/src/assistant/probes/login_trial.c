@@ -9,6 +9,7 @@
 #include "access/xlog.h"
 
 #include "assistant/assistant.h"
+#include "assistant/probes/login_trial.h"
 #include "base/process.h"
 #include "base/text.h"
 #include "remote/conninfo.h"

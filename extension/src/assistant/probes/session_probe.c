@@ -27,6 +27,7 @@
 #include "postmaster/postmaster.h"
 
 #include "assistant/assistant.h"
+#include "assistant/probes/session_probe.h"
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/cpu_times.h"

@@ -25,6 +25,7 @@
 #include "utils/timestamp.h"
 
 #include "assistant/assistant.h"
+#include "assistant/sessions/left_sessions.h"
 #include "base/clock.h"
 #include "fence/drain.h"
 #include "fence/fence.h"

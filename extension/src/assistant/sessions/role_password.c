@@ -18,6 +18,7 @@
 #include "utils/guc.h"
 
 #include "assistant/assistant.h"
+#include "assistant/sessions/role_password.h"
 #include "base/clock.h"
 #include "base/own_session.h"
 #include "base/process.h"

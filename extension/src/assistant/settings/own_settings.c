@@ -12,6 +12,7 @@
 #include "postmaster/postmaster.h"
 
 #include "assistant/assistant.h"
+#include "assistant/settings/own_settings.h"
 #include "settings/compared.h"
 #include "state/facts.h"
 #include "state/published_tables.h"

@@ -10,6 +10,7 @@
 #include "utils/guc.h"
 
 #include "assistant/assistant.h"
+#include "assistant/settings/paused_replay.h"
 #include "restart/restart.h"
 #include "settings/settings.h"
 

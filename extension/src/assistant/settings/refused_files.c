@@ -20,6 +20,7 @@
 #include "utils/memutils.h"
 
 #include "assistant/assistant.h"
+#include "assistant/settings/refused_files.h"
 #include "base/clock.h"
 #include "base/files.h"
 #include "fence/sync_readers.h"

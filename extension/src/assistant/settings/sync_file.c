@@ -18,6 +18,7 @@
 #include "utils/guc.h"
 
 #include "assistant/assistant.h"
+#include "assistant/settings/sync_file.h"
 #include "base/guard.h"
 #include "fence/sync_readers.h"
 #include "settings/auto_conf.h"

@@ -15,7 +15,9 @@
 #include "storage/lwlock.h"
 
 #include "assistant/assistant.h"
+#include "assistant/slots/copied_slots.h"
 #include "assistant/slots/logical_slots.h"
+#include "assistant/slots/slots.h"
 #include "base/files.h"
 #include "base/guard.h"
 #include "base/text.h"

@@ -13,7 +13,8 @@
 #include "replication/walsender_private.h"
 #include "utils/memutils.h"
 
-#include "assistant/assistant.h"
+#include "assistant/slots/idle_slots.h"
+#include "assistant/slots/slots.h"
 #include "base/clock.h"
 #include "state/findings.h"
 #include "wal/timeline_history.h"

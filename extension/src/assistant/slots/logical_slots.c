@@ -17,6 +17,7 @@
 
 #include "assistant/assistant.h"
 #include "assistant/slots/logical_slots.h"
+#include "assistant/slots/slots.h"
 #include "base/files.h"
 #include "base/guard.h"
 #include "base/text.h"

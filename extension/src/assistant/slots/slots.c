@@ -15,6 +15,7 @@
 #include "storage/lwlock.h"
 
 #include "assistant/assistant.h"
+#include "assistant/slots/slots.h"
 #include "base/clock.h"
 #include "base/files.h"
 #include "base/guard.h"

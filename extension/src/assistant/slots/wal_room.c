@@ -16,6 +16,8 @@
 #include "utils/memutils.h"
 
 #include "assistant/assistant.h"
+#include "assistant/slots/copied_slots.h"
+#include "assistant/slots/slots.h"
 #include "assistant/slots/wal_room.h"
 #include "base/clock.h"
 #include "base/disk_space.h"

@@ -14,6 +14,8 @@
 #include "utils/wait_event.h"
 
 #include "assistant/assistant.h"
+#include "assistant/wal/checkpoint.h"
+#include "assistant/wal/checkpoint_pace.h"
 #include "base/clock.h"
 #include "base/guard.h"
 #include "restart/restart.h"

@@ -28,6 +28,7 @@
 #include "utils/wait_event.h"
 
 #include "assistant/assistant.h"
+#include "assistant/wal/checkpoint_pace.h"
 #include "base/clock.h"
 #include "base/process.h"
 

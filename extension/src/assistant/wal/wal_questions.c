@@ -9,6 +9,7 @@
 #include "storage/latch.h"
 
 #include "assistant/assistant.h"
+#include "assistant/wal/wal_questions.h"
 #include "state/consent.h"
 #include "state/wake.h"
 #include "wal/comparison.h"
