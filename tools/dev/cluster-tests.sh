@@ -51,6 +51,7 @@ need_companions() (
     (need_pgbouncer) || true
     (need_browser) || say "NOT TESTED: the health port's page, without Chromium"
     command -v strace >/dev/null || (install_packages strace) || true
+    command -v gdb >/dev/null || (install_packages gdb) || true
     command -v arping >/dev/null || (install_packages iputils-arping) || true
     [ -f /usr/share/i18n/locales/de_DE ] || (install_packages locales) || true
 ) 9>"$BUILD/companions.lock"

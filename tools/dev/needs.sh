@@ -58,7 +58,7 @@ missing_for_tests() {
 missing_for_more_tests() {
     local item
     for item in haproxy:haproxy chromium:chromium chromedriver:chromium-driver arping:iputils-arping \
-        strace:strace mkfs.ext4:e2fsprogs; do
+        strace:strace gdb:gdb mkfs.ext4:e2fsprogs; do
         PATH=$PATH:/usr/sbin has "${item%:*}" || echo "${item#*:}"
     done
     [ -x /usr/sbin/pgbouncer ] || echo pgbouncer

@@ -1,9 +1,7 @@
 /*
  * assistant/assistant.h
- *		A second background worker for what may take long: forced checkpoints,
- *		flushing WAL, slots, the settings file, archiving.  Children of it look
- *		up names and try the disks.  The node worker leaves requests in shared
- *		memory and looks for the results; it never waits.
+ *		The memory through which the node worker gives the two assistants their
+ *		tasks.  It leaves requests there and looks for the results; it never waits.
  */
 #ifndef PGR_ASSISTANT_H
 #define PGR_ASSISTANT_H
@@ -102,6 +100,9 @@ typedef struct PgrAssistantShared
 	pg_atomic_uint32 checkpoint_failed;	  /* set by the checkpointer, cleared by the assistant */
 	pg_atomic_uint32 followed;			  /* the timeline that the WAL receiver was last about to receive */
 	pg_atomic_uint32 proc_index;		  /* of the assistant's PGPROC, plus 1 */
+	pg_atomic_uint32 urgent_proc_index;	  /* the same of the urgent assistant */
+	pg_atomic_uint64 slots_await_redo;	  /* no missing slot of a node is made before a checkpoint from there on */
+	pg_atomic_uint64 slots_held_until_ms; /* nor before this time */
 	pg_atomic_uint64 probe_begun_ms;	  /* 0: none is running */
 	pg_atomic_uint64 probe_device;		  /* st_dev of the disk that it tries; 0: not known yet */
 	pg_atomic_uint64 wal_device;		  /* the same of pg_wal */
@@ -134,13 +135,15 @@ typedef struct PgrTaskResult
 	char detail[PGR_TASK_DETAIL_SIZE];
 } PgrTaskResult;
 
-/* In _PG_init: registers the worker, and puts the shared part in order. */
+/* In _PG_init: registers the workers, and puts the shared part in order. */
 extern void pgr_assistant_init(void);
 
 /* Called after each reload, if it is set in _PG_init. */
 extern void (*pgr_assistant_reloaded)(void);
 
 extern PGDLLEXPORT void pgr_assistant_main(Datum argument);
+extern PGDLLEXPORT void pgr_assistant_urgent_main(Datum argument);
+extern bool pgr_assistant_is_the_urgent_one(pid_t pid);
 
 /* For the node worker; none of these waits. */
 extern void pgr_assistant_checkpoint(void);
@@ -150,7 +153,7 @@ extern void pgr_assistant_slots(const PgrSlotWish *wishes, int n, uint32 majorit
 extern void pgr_assistant_copy_slots(const PgrSlotWish *wishes, int n);
 extern void pgr_assistant_store(const char *name, const void *content, uint32 length);
 extern bool pgr_assistant_result(PgrTaskResult *out);
-extern void pgr_assistant_wake(void);
+extern void pgr_assistant_wake(void); /* both */
 
 /* For a task of the assistant: answers the node worker, and asks for its next turn within so many milliseconds. */
 extern void pgr_assistant_answer(PgrTaskCell *cell, uint64 request, bool ok, const char *detail);

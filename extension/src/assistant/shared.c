@@ -22,16 +22,35 @@ pgr_assistant_init(void)
 	pgr_assistant = pgr_shared_part(sizeof(PgrAssistantShared));
 	SpinLockInit(&pgr_assistant->mutex);
 	pg_atomic_init_u32(&pgr_assistant->secrets, 1);
+	pgr_process_register_worker("pg_replica urgent assistant", "pgr_assistant_urgent_main", 1);
 	pgr_process_register_worker("pg_replica assistant", "pgr_assistant_main", 1);
+}
+
+/* NULL: that assistant does not run. */
+static PGPROC *
+proc_of(pg_atomic_uint32 *proc_index)
+{
+	uint32 index = pg_atomic_read_u32(proc_index);
+
+	return index != 0 && ProcGlobal != NULL ? &ProcGlobal->allProcs[index - 1] : NULL;
 }
 
 void
 pgr_assistant_wake(void)
 {
-	uint32 index = pg_atomic_read_u32(&pgr_assistant->proc_index);
+	PGPROC *both[] = {proc_of(&pgr_assistant->urgent_proc_index), proc_of(&pgr_assistant->proc_index)};
 
-	if (index != 0 && ProcGlobal != NULL)
-		SetLatch(&ProcGlobal->allProcs[index - 1].procLatch);
+	for (int i = 0; i < lengthof(both); i++)
+		if (both[i] != NULL)
+			SetLatch(&both[i]->procLatch);
+}
+
+bool
+pgr_assistant_is_the_urgent_one(pid_t pid)
+{
+	const PGPROC *urgent = proc_of(&pgr_assistant->urgent_proc_index);
+
+	return urgent != NULL && urgent->pid == pid;
 }
 
 void

@@ -171,7 +171,9 @@ pgr_program_end_tree(pid_t root, int signal_number, bool spares_parents)
 static bool
 is_stuck(PgrProgram *program)
 {
-	if (program->limit_ms != PGR_MUST_WORK)
+	if (program->gives_up != NULL && *program->gives_up)
+		program->is_stuck = true;
+	else if (program->limit_ms != PGR_MUST_WORK)
 		program->is_stuck = pgr_now_ms() - program->begun_ms > program->limit_ms;
 	else if (!program->is_stuck && pgr_now_ms() - program->worked_ms > STALL_LIMIT_MS)
 	{

@@ -5,6 +5,8 @@
 #ifndef PGR_PROGRAM_H
 #define PGR_PROGRAM_H
 
+#include <signal.h>
+
 /* In the place of a time limit: it may do nothing for ten minutes. */
 #define PGR_MUST_WORK 0
 
@@ -18,6 +20,9 @@ typedef struct PgrProgram
 
 	/* Likewise, or NULL: it works while the size of this directory changes, as when another host fills it. */
 	const char *directory;
+
+	/* Likewise, or NULL: it counts as stuck as soon as this flag is set. */
+	const volatile sig_atomic_t *gives_up;
 
 	pid_t pid;
 

@@ -187,7 +187,7 @@ find_obstacle(PgrNextStart *next)
 {
 	bool starts = pgr_config.valid && pgr_trial_run(next->obstacle, sizeof(next->obstacle));
 
-	/* At a stop the postmaster signals this process group, which ends the trial.  The last verdict stands. */
+	/* A stop ends the trial.  The last verdict stands. */
 	if (ShutdownRequestPending)
 	{
 		*next = found;
@@ -238,7 +238,7 @@ hash_of_files(void)
 	return hash;
 }
 
-/* A failover starts and reloads servers, and needs the assistant.  So a trial that nobody waits for comes later. */
+/* A failover starts and reloads servers, and needs their CPUs.  So a trial that nobody waits for comes later. */
 static void
 look(bool is_due)
 {

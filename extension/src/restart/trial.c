@@ -14,6 +14,7 @@
 
 #include "access/xlog_internal.h"
 #include "miscadmin.h"
+#include "postmaster/interrupt.h"
 #include "postmaster/postmaster.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
@@ -102,6 +103,8 @@ run(const char *name, List *settings, Output *output)
 	pfree(words);
 	if (!succeeded)
 		return pgr_fail(output->text, output->size, "a trial of the start could not begin: %m");
+	/* A shutdown waits for the assistant, and the clients of a primary wait for the shutdown. */
+	program.gives_up = &ShutdownRequestPending;
 	output->text[0] = '\0';
 	for (const char *line; (line = pgr_program_line(&program)) != NULL;)
 		take_line(line, output);

@@ -273,6 +273,14 @@ compare_piece(XLogRecPtr from, XLogRecPtr to, const char *expected)
 }
 
 bool
+pgr_wal_asks_for_commits(const char *summary)
+{
+	const char *last_word = strrchr(summary, ' ');
+
+	return last_word != NULL && strcmp(last_word, " commits") == 0;
+}
+
+bool
 pgr_wal_has_all(const char *summary, char *words, size_t size)
 {
 	char copy[PGR_WAL_SUMMARY_SIZE];
@@ -290,7 +298,7 @@ pgr_wal_has_all(const char *summary, char *words, size_t size)
 	to = ((uint64) high) << 32 | low;
 	if (!is_in_history(timeline, to, words, size))
 		return false;
-	if (strcmp(copy + digests, " commits") == 0)
+	if (pgr_wal_asks_for_commits(summary))
 	{
 		words[0] = '\0';
 		return pgr_wal_has_no_commit_after(timeline, to) ||

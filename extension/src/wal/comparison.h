@@ -21,5 +21,6 @@ extern bool pgr_wal_sum_up(bool keeps_data, char *words, size_t size);
  * whether there is no commit here after its end.
  */
 extern bool pgr_wal_has_all(const char *summary, char *words, size_t size);
+extern bool pgr_wal_asks_for_commits(const char *summary);
 
 #endif /* PGR_COMPARISON_H */

@@ -1,6 +1,6 @@
 /*
  * assistant/probes/login_trial.c
- *		Logs in to another node as its standby would, in a child of the assistant.
+ *		Logs in to another node as its standby would, in a child of the urgent assistant.
  *
  * The core asks for that before a switchover and now and then, and as the first half of a trial of the next start.
  */
@@ -65,7 +65,6 @@ pgr_login_trial_is_due(PgrChild *child)
 	is_primary = !RecoveryInProgress();
 	SpinLockAcquire(&pgr_assistant->mutex);
 	of_start = start->login;
-	start->login.collected = start->login.answered;
 	/* A new request does not wait for the pause between two forks. */
 	if (request != pgr_assistant->login.asked || start_request != of_start.asked)
 		child->forked_ms = 0;
@@ -77,9 +76,20 @@ pgr_login_trial_is_due(PgrChild *child)
 	port_only = pgr_assistant->login_port_only;
 	after_restart = pgr_assistant->login_after_restart;
 	SpinLockRelease(&pgr_assistant->mutex);
+	return due || is_for_start;
+}
+
+void
+pgr_login_trial_pass_on(void)
+{
+	PgrTaskCell of_start;
+
+	SpinLockAcquire(&pgr_assistant->mutex);
+	of_start = start->login;
+	start->login.collected = start->login.answered;
+	SpinLockRelease(&pgr_assistant->mutex);
 	if (of_start.collected != of_start.answered)
 		pgr_next_start_answer(of_start.ok ? "" : of_start.detail);
-	return due || is_for_start;
 }
 
 /* A switchover must not wait for a trial of another node that does not answer. */

@@ -32,6 +32,9 @@ extern PGDLLEXPORT void pgr_role_password_main(Datum argument);
 /* A failed change of the role is repeated only this often, so that it does not fill the log. */
 #define AGAIN_MS 60000
 
+/* The workers of check() may have the last places for a moment. */
+#define PLACE_AGAIN_MS 1000
+
 /* Loads the secret, too.  False: an operator chose the password, or nodes may still have the former secret. */
 static bool
 follows_from_secret(char password[PGR_PASSWORD_SIZE])
@@ -110,13 +113,17 @@ start_worker(uint32 secret)
 
 	if (begun == secret && pgr_now_ms() - begun_ms < AGAIN_MS)
 		return;
-	begun = secret;
-	begun_ms = pgr_now_ms();
 	pgr_process_describe_worker(&worker, "pg_replica password", "pgr_role_password_main");
 	worker.bgw_flags |= BGWORKER_BACKEND_DATABASE_CONNECTION;
 	worker.bgw_start_time = BgWorkerStart_RecoveryFinished;
 	worker.bgw_main_arg = UInt32GetDatum(secret);
-	(void) RegisterDynamicBackgroundWorker(&worker, NULL);
+	if (!RegisterDynamicBackgroundWorker(&worker, NULL))
+	{
+		pgr_assistant_turn_within(PLACE_AGAIN_MS);
+		return;
+	}
+	begun = secret;
+	begun_ms = pgr_now_ms();
 }
 
 void

@@ -325,7 +325,7 @@ pgr_logical_slots_tend(void)
 	{
 		bool own = strstr(known, OWN) == known;
 
-		/* A slot takes several syncs, and the failover may still need the assistant. */
+		/* A slot takes several syncs, and the failover may still need the disk. */
 		if (!standby && known[0] != '\0' && !pgr_fence_is_open())
 		{
 			pgr_assistant_turn_within(AWAIT_FENCE_MS);

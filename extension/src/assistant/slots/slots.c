@@ -1,6 +1,8 @@
 /*
  * assistant/slots/slots.c
- *		The physical replication slots of the nodes, for the assistant.
+ *		The physical replication slots of the nodes.
+ *
+ * The urgent assistant arranges them, while the other one may be giving one up (wal_room.c).
  */
 #include "postgres.h"
 #include "base/compat.h"
@@ -25,11 +27,10 @@
 #include "wal/archive_status.h"
 
 #define READER_ENDS_MS 2000
+#define HELD_BACK_MS (READER_ENDS_MS + 1000)
 
 /* In the field for the output plugin, which a physical slot does not use: it was a node's, even if that is gone. */
 #define MARK_OF_A_NODE "pg_replica"
-
-static XLogRecPtr awaited_redo = InvalidXLogRecPtr;
 
 static void
 release_slot(void *argument)
@@ -171,7 +172,8 @@ end_reader(void *argument)
 		SpinLockRelease(&slot->mutex);
 		if (reader == 0)
 			break;
-		(void) kill(reader, SIGTERM);
+		if (!pgr_assistant_is_the_urgent_one(reader))
+			(void) kill(reader, SIGTERM);
 		(void) ConditionVariableTimedSleep(&slot->active_cv, 100, PG_WAIT_EXTENSION);
 	}
 	ConditionVariableCancelSleep();
@@ -345,25 +347,42 @@ pgr_slot_keep_own(XLogSegNo first)
 void
 pgr_slots_await_checkpoint(void)
 {
-	awaited_redo = GetFlushRecPtr(NULL);
+	pg_atomic_write_u64(&pgr_assistant->slots_await_redo, GetFlushRecPtr(NULL));
+}
+
+void
+pgr_slots_hold_back(bool hold)
+{
+	pg_atomic_write_u64(&pgr_assistant->slots_held_until_ms, hold ? pgr_now_ms() + HELD_BACK_MS : 0);
+}
+
+/* With a new slot, a node that has just lost its own would have the same WAL kept again. */
+static bool
+may_make_missing(void)
+{
+	XLogRecPtr awaited, redo = InvalidXLogRecPtr;
+	TimeLineID timeline;
+
+	if (pgr_now_ms() < (int64) pg_atomic_read_u64(&pgr_assistant->slots_held_until_ms))
+		return false;
+	awaited = pg_atomic_read_u64(&pgr_assistant->slots_await_redo);
+	/* That takes a lock which the checkpointer holds while it syncs pg_control, and a failover may be waiting. */
+	if (!XLogRecPtrIsInvalid(awaited))
+		GetOldestRestartPoint(&redo, &timeline);
+	return redo >= awaited;
 }
 
 /*
- * In the assistant: the wished ones exist and are where they should be,
+ * The wished ones exist and are where they should be,
  * and others of ours do not.  False: "detail" says what went wrong last.
  */
 bool
 pgr_slots_arrange(PgrSlotWish *wishes, int n, char *detail, size_t size)
 {
 	ReplicationSlot slot;
-	XLogRecPtr redo = InvalidXLogRecPtr;
-	TimeLineID timeline;
 	bool good = true;
 
 	detail[0] = '\0';
-	/* That takes a lock which the checkpointer holds while it syncs pg_control, and a failover may be waiting. */
-	if (!XLogRecPtrIsInvalid(awaited_redo))
-		GetOldestRestartPoint(&redo, &timeline);
 	for (int i = 0; pgr_slot_next(&i, &slot);)
 	{
 		bool stays = !pgr_slot_is_ours(&slot) || strcmp(NameStr(slot.data.name), PGR_OWN_SLOT) == 0;
@@ -380,8 +399,7 @@ pgr_slots_arrange(PgrSlotWish *wishes, int n, char *detail, size_t size)
 	}
 	for (int i = 0; i < n; i++)
 	{
-		/* With a new slot, a node that has just lost its own would have the same WAL kept again. */
-		if (redo < awaited_redo && SearchNamedReplicationSlot(wishes[i].name, true) == NULL)
+		if (SearchNamedReplicationSlot(wishes[i].name, true) == NULL && !may_make_missing())
 			continue;
 		good = pgr_slot_ensure(&wishes[i], detail, size) && good;
 		mark_slot(wishes[i].name);

@@ -26,11 +26,14 @@ extern bool pgr_slot_is_of_follower(const ReplicationSlot *slot);
 /* In any process: the slots of the nodes that vote, how many, and the majority of all voters; 0: not known. */
 extern uint32 pgr_slots_of_voters(char names[][PGR_NAME_SIZE], int *n);
 
-/* The rest is for the assistant alone. */
+/* The rest is for the assistants alone. */
 extern bool pgr_slots_arrange(PgrSlotWish *wishes, int n, char *detail, size_t size);
 
 /* On a primary: that function makes no missing slot until a checkpoint that begins from now on is complete. */
 extern void pgr_slots_await_checkpoint(void);
+
+/* Nor does it while a slot is being given up.  That hold ends by itself after some seconds. */
+extern void pgr_slots_hold_back(bool hold);
 
 /* The same as pgr_slots_arrange() for one slot. */
 extern bool pgr_slot_ensure(const PgrSlotWish *wish, char *detail, size_t size);

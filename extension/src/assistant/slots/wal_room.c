@@ -33,7 +33,7 @@
 
 #define OFTEN_MS 200
 #define SELDOM_MS 5000
-#define REMOVAL_STEP 16 /* segments in one turn of the assistant, for which a failover may wait */
+#define REMOVAL_STEP 16 /* segments in one turn of the assistant, for which its other tasks wait */
 
 #define limit_is_set() (pgr_find_setting("max_slot_wal_keep_size")->source > PGC_S_DYNAMIC_DEFAULT)
 
@@ -262,6 +262,7 @@ give_up_slot(const char *name)
 		/* The first step takes the slot's first segment, or the slot would be made anew where it was. */
 		if (RecoveryInProgress() && !XLogRecPtrIsInvalid(slot.data.restart_lsn))
 			remove_to = slot.data.restart_lsn + wal_segment_size;
+		pgr_slots_hold_back(true);
 		if ((is_made_here(&slot) ? pgr_slot_give_up : pgr_slot_invalidate)(name, problem, sizeof(problem)))
 			return true;
 		ereport(LOG, (errmsg("pg_replica could not give up %s", problem)));
@@ -351,6 +352,7 @@ pgr_wal_room_tend(void)
 	if (RecoveryInProgress() && (!XLogRecPtrIsInvalid(remove_to) || disk.available < least_room(&disk)) &&
 		!pgr_guarded(remove_old_wal, NULL, problem, sizeof(problem)))
 		ereport(LOG, (errmsg("pg_replica could not remove old WAL: %s", problem)));
+	pgr_slots_hold_back(false);
 	/* The core's answer wakes this process, and the next look must not follow at once. */
 	if (pgr_now_ms() - look_ms >= pause_ms / 2 && pgr_disk_space(XLOGDIR, &disk))
 	{

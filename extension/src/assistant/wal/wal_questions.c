@@ -46,16 +46,17 @@ pgr_assistant_wal_answer(PgrWalQuestion *out)
 	return found;
 }
 
-/* Answers one question at each turn, so that the tasks of a failover run in between. */
-void
-pgr_assistant_tend_wal_questions(void)
+/* Answers one question at each turn, so that the other tasks run in between. */
+static void
+answer_one(bool about_commits)
 {
 	static PgrWalQuestion question;
 	PgrWalQuestion *slot = NULL;
 
 	SpinLockAcquire(&pgr_assistant->mutex);
 	for (int i = 0; i < PGR_WAL_QUESTIONS && slot == NULL; i++)
-		if (pgr_assistant->wal_questions[i].asked)
+		if (pgr_assistant->wal_questions[i].asked &&
+			pgr_wal_asks_for_commits(pgr_assistant->wal_questions[i].text) == about_commits)
 			slot = &pgr_assistant->wal_questions[i];
 	if (slot != NULL)
 	{
@@ -81,4 +82,16 @@ pgr_assistant_tend_wal_questions(void)
 	pgr_worker_wake();
 	/* the next one follows at once */
 	SetLatch(MyLatch);
+}
+
+void
+pgr_wal_questions_tend_commits(void)
+{
+	answer_one(true);
+}
+
+void
+pgr_wal_questions_tend_summaries(void)
+{
+	answer_one(false);
 }

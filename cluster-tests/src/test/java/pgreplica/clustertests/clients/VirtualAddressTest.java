@@ -96,10 +96,9 @@ class VirtualAddressTest {
             standby.awaitLog("was told role \"standby\"", 0, LIMIT);
             long mark = standby.logMark();
             // The parent lives until its child has begun, and exits while the child is in prctl(), before exec().
-            // Only the first call waits: the assistant may also run postgres, whose libraries call prctl() many times.
             var command = new ArrayList<>(List.of("strace", "-f", "--trace=prctl,exit_group",
                     "--inject=exit_group:delay_enter=1s", "--inject=prctl:delay_enter=3s:when=1"));
-            standby.processesTitled("pg_replica assistant").forEach(pid -> command.add("--attach=" + pid));
+            standby.processesTitled("pg_replica urgent assistant").forEach(pid -> command.add("--attach=" + pid));
             var strace = new ProcessBuilder(command).start();
             try (var said = strace.errorReader()) {
                 assumeTrue(String.valueOf(said.readLine()).endsWith("attached"), "needs the right to trace a server");

@@ -64,7 +64,7 @@ class FencingTest {
             Checks.acknowledgedNothingAfterTheLease(pinned, former, cut);
             Checks.nothingAcknowledgedByBoth(writer, pinned, former, promoted);
             // The next assistant has never seen the fence open.
-            ProcessTable.signal("TERM", former.processesTitled("pg_replica assistant"));
+            ProcessTable.signal("TERM", former.processesTitled("pg_replica urgent assistant"));
             Await.condition("the session that only listens has ended", LIMIT, () -> former.sql(
                     "select count(*) from pg_stat_activity where pid = " + listener.backendPid()).single().equals("0"),
                     former::describe);

@@ -98,6 +98,7 @@ class StaleAnswersTest {
 
             former.freezeTitled("pg_replica watchdog");
             former.freezeTitled("pg_replica assistant");
+            former.freezeTitled("pg_replica urgent assistant");
             former.freezeWorker();
             cluster.awaitPrimaryOtherThan(former).sql("app", "update account set balance = 0; create table later ()");
 

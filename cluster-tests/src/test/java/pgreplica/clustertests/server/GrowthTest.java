@@ -29,7 +29,7 @@ import pgreplica.harness.wire.Session;
 @Tag("cluster")
 class GrowthTest {
     private static final List<String> WORKERS = List.of("pg_replica node", "pg_replica assistant",
-            "pg_replica watchdog", "pg_replica http");
+            "pg_replica urgent assistant", "pg_replica watchdog", "pg_replica http");
 
     /** The node with priority 0 is never the primary, so it keeps its processes. */
     @Test

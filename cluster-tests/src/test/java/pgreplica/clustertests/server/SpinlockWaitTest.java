@@ -5,8 +5,6 @@ import static pgreplica.harness.Await.LIMIT;
 
 import java.io.IOException;
 import java.io.RandomAccessFile;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -15,11 +13,11 @@ import java.util.Optional;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+import pgreplica.clustertests.support.Symbols;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Account;
-import pgreplica.harness.run.Exec;
 import pgreplica.harness.run.ProcessTable;
 
 /**
@@ -37,7 +35,7 @@ class SpinlockWaitTest {
             long postmaster = node.postmaster().orElseThrow();
             try (var memory = new RandomAccessFile("/proc/" + postmaster + "/mem", "rw")) {
                 // The spinlock is the first byte of what this variable points to.
-                memory.seek(addressOf("pgr_addresses", postmaster));
+                memory.seek(Symbols.of(postmaster).addressOf("pgr_addresses"));
                 long lock = Long.reverseBytes(memory.readLong());
                 memory.seek(lock);
                 memory.write(1);
@@ -70,16 +68,5 @@ class SpinlockWaitTest {
         return node.processes().stream()
                 .filter(entry -> family.contains(entry.parent()) && family.contains(entry.pid()))
                 .map(ProcessTable.Entry::pid).toList();
-    }
-
-    /** Where a process has a variable of pg_replica.so. */
-    private static long addressOf(String variable, long pid) throws IOException {
-        var first = Files.readAllLines(Path.of("/proc/" + pid + "/maps")).stream()
-                .filter(line -> line.endsWith("/pg_replica.so")).findFirst().orElseThrow();
-        var library = "/proc/" + pid + "/root" + first.substring(first.indexOf('/'));
-        var symbol = Exec.run(List.of("nm", library)).lines().filter(line -> line.endsWith(" " + variable))
-                .findFirst().orElseThrow();
-        return Long.parseLong(first.substring(0, first.indexOf('-')), 16)
-                + Long.parseLong(symbol.substring(0, symbol.indexOf(' ')), 16);
     }
 }

@@ -28,7 +28,7 @@ class ShortCheckpointTest {
             // The checkpoint after the promotion has these pages to write, which are more than one batch.
             former.sql("postgres", "create table big as select repeat('x', 900) from generate_series(1, 6400)", LIMIT);
             // The child that syncs is held while it removes the name of its file.
-            long assistant = next.processesTitled("pg_replica assistant").stream()
+            long assistant = next.processesTitled("pg_replica urgent assistant").stream()
                     .filter(pid -> ProcessTable.find(pid).map(ProcessTable.Entry::parent).equals(next.postmaster()))
                     .findFirst().orElseThrow();
             var strace = new ProcessBuilder("strace", "--follow-forks", "--trace=/^unlink",
@@ -51,7 +51,7 @@ class ShortCheckpointTest {
     }
 
     private static boolean hasChildThatSyncs(Node node) {
-        return node.processesTitled("pg_replica assistant").stream().anyMatch(
+        return node.processesTitled("pg_replica urgent assistant").stream().anyMatch(
                 pid -> Exec.attempt(List.of("ls", "-l", "/proc/" + pid + "/fd")).output().contains(SYNCED_FILE));
     }
 }
