@@ -391,13 +391,15 @@ pgr_event_overloaded(PgrWriter *to, int stalled_ms)
 }
 
 static inline void
-pgr_event_writes_seen(PgrWriter *to, XLogRecPtr commits_end, bool disk_waits, int slow_write_ms, bool disk_loaded)
+pgr_event_writes_seen(PgrWriter *to, XLogRecPtr commits_end, bool disk_waits, int slow_write_ms, bool disk_loaded,
+					  int replay_mb)
 {
 	pgr_event_begin(to, 30);
 	pgr_put_i64(to, (int64) commits_end);
 	pgr_put_u8(to, disk_waits);
 	pgr_put_u32(to, slow_write_ms);
 	pgr_put_u8(to, disk_loaded);
+	pgr_put_u32(to, replay_mb);
 }
 
 static inline void

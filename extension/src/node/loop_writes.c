@@ -1,18 +1,24 @@
 /*
  * node/loop_writes.c
- *		Tells the core where the commits end, and how quickly the disks take writes.
+ *		Tells the core where the commits end, how much WAL a replay would take, and how quickly the disks take writes.
  */
 #include "postgres.h"
 
 #include "access/transam.h"
+#include "access/xlog.h"
+#include "storage/lwlock.h"
 
 #include "assistant/probes/disk_probe.h"
 #include "base/compat.h"
 #include "fence/fence.h"
 #include "node/border.h"
 #include "node/loop.h"
+#include "node/shutdown.h"
 #include "node/worker.h"
 #include "wal/wal_position.h"
+
+/* So steady load causes few events. */
+#define REPLAY_STEP_MB 32
 
 /*
  * A position beyond which this primary has no commit.  PostgreSQL counts a transaction that has ended or was prepared
@@ -39,19 +45,38 @@ commits_end(const PgrObservation *seen)
 	return PG_INT64_MAX;
 }
 
+/* The checkpointer holds this lock while it writes pg_control.  The last voter can take none. */
+static int
+replay_megabytes(const PgrObservation *seen, int known)
+{
+	XLogRecPtr redo;
+	TimeLineID timeline;
+
+	if (seen->phase != PGR_POSTGRES_PRIMARY || pgr_is_last_voter ||
+		!LWLockConditionalAcquire(ControlFileLock, LW_SHARED))
+		return known;
+	GetOldestRestartPoint(&redo, &timeline);
+	LWLockRelease(ControlFileLock);
+	return seen->flushed_lsn > redo ? TYPEALIGN_DOWN(REPLAY_STEP_MB, (seen->flushed_lsn - redo) >> 20) : 0;
+}
+
 static void
 tell_writes(PgrLoop *loop, const PgrObservation *seen)
 {
 	static XLogRecPtr told_end = InvalidXLogRecPtr;
 	static PgrDiskPace told;
+	static int told_mb = 0;
 	XLogRecPtr end = commits_end(seen);
+	int replay_mb = replay_megabytes(seen, told_mb);
 	PgrDiskPace disk = pgr_disk_look(seen->flushed_lsn);
 
-	if (end == told_end && disk.waits == told.waits && disk.slow_ms == told.slow_ms && disk.loaded == told.loaded)
+	if (end == told_end && disk.waits == told.waits && disk.slow_ms == told.slow_ms && disk.loaded == told.loaded &&
+		replay_mb == told_mb)
 		return;
 	told_end = end;
 	told = disk;
-	pgr_event_writes_seen(&loop->event, end, disk.waits, disk.slow_ms, disk.loaded);
+	told_mb = replay_mb;
+	pgr_event_writes_seen(&loop->event, end, disk.waits, disk.slow_ms, disk.loaded, replay_mb);
 	pgr_loop_step(loop);
 }
 

@@ -52,9 +52,10 @@ static struct
 	bool begun;
 	bool whole;			 /* the successor is to get the shutdown checkpoint */
 	bool worker_is_told; /* so all other processes are told to end, too */
+	bool is_sealed;
 	int64 over_ms;
 	PgrHandedOver at; /* without "whole"; zeros until the successor has confirmed it */
-	WalSnd *sender; /* to the successor; NULL: there is none */
+	WalSnd *sender;	  /* to the successor; NULL: there is none */
 	pid_t sender_pid;
 	bool told;			/* the core knows whether the successor has all WAL */
 	int64 stopping_ms;	/* since when the WAL senders are waited for */
@@ -170,6 +171,7 @@ checkpoint_is_written(void)
 void
 pgr_shutdown_sealed(void)
 {
+	down.is_sealed = down.begun;
 	if (down.begun && !checkpoint_is_written())
 		(void) signal_senders(ALL, SIGTERM);
 }
@@ -247,7 +249,7 @@ pgr_shutdown_has_news(bool *confirmed)
 /*
  * The shutdown fills the segment in which the successor took over, and offers it to the archiver.  A standby that reads
  * the archive would replay that past the fork.  So an archiver that has no other segment left is told to begin no
- * other file, and true is returned.  One with a backlog comes to this segment last, and finds it set aside.
+ * other file, and true is returned.  One with a backlog comes to this segment last, and mostly finds it set aside.
  */
 static bool
 keeps_fork_from_archive(void)
@@ -300,6 +302,9 @@ pgr_shutdown_worker_is_told(void)
 	down.worker_is_told = true;
 	if (!down.whole && pgr_shutdown_hands_over())
 		return;
+	/* Nobody has tried to take over, so the cluster may need this node, without a replay. */
+	if (!down.is_sealed)
+		down.at = (PgrHandedOver){0};
 	if (!keeps_fork_from_archive() && pgr_now_ms() - down.over_ms < ARCHIVER_PATIENCE_MS)
 		return;
 	if (down.at.end != InvalidXLogRecPtr)

@@ -32,7 +32,8 @@ extern void pgr_shutdown_sealed(void);
 /* At each turn of the loop.  True once: the successor has confirmed all WAL, or streams no more. */
 extern bool pgr_shutdown_has_news(bool *confirmed);
 
-/* In the node worker, at each turn once Postgres has told it to leave.  When it does, this returns in the last voter. */
+/* In the node worker, at each turn once Postgres has told it to leave.  When it does, this returns in the last voter.
+ */
 extern void pgr_shutdown_worker_is_told(void);
 extern bool pgr_is_last_voter;
 

@@ -83,7 +83,8 @@ look_at_late_wal(const PgrHandedOver *at, const ControlFileData *control)
 	return changes ? "data was changed after the handover" : reaches ? NULL : "its WAL after the handover is missing";
 }
 
-/* The last checkpoint may be from before this node's promotion.  The segment of a fork is read on the later timeline. */
+/* The last checkpoint may be from before this node's promotion.  The segment of a fork is read on the later timeline.
+ */
 static TimeLineID
 timeline_of_segment(XLogRecPtr position, TimeLineID timeline)
 {
@@ -176,8 +177,9 @@ pgr_late_checkpoint_take_back(void)
 		sscanf(text, NOTE_FORMAT, &at.timeline, &at.end, &at.checkpoint) == 3)
 		hindrance = take_back(&at);
 	if (hindrance != NULL)
-		ereport(LOG, (errmsg("pg_replica does not take back the checkpoint of this node's last handover: %s", hindrance),
-					  errdetail("The node is rewound if the cluster has gone on without that checkpoint.")));
+		ereport(LOG,
+				(errmsg("pg_replica does not take back the checkpoint of this node's last handover: %s", hindrance),
+				 errdetail("The node is rewound if the cluster has gone on without that checkpoint.")));
 	if (unlink(NOTE_FILE) != 0 || !pgr_file_fsync("."))
 		ereport(FATAL, (errcode_for_file_access(), errmsg("could not remove file \"%s\": %m", NOTE_FILE)));
 }

@@ -7,7 +7,7 @@
 
 extern void pgr_pace_begin(void);
 extern void pgr_pace_hurry(void);
-extern bool pgr_pace_awaits_sync(void);	   /* so the child is needed */
+extern bool pgr_pace_awaits_sync(void); /* so the child is needed */
 extern void pgr_pace_sync_loop(void);
 
 #endif /* PGR_CHECKPOINT_PACE_H */

@@ -79,7 +79,7 @@ public final class HostEventCodec {
             case 75 -> new Event.ProblemsFound(in.str());
             case 27 -> new Event.ZoneConfigured(in.str());
             case 28 -> new Event.WallClockSet(in.i64());
-            case 30 -> new Event.WritesSeen(Words.readLsn(in), in.bool(), in.number(), in.bool());
+            case 30 -> new Event.WritesSeen(Words.readLsn(in), in.bool(), in.number(), in.bool(), in.number());
             case 31 -> new Event.Recalled(Words.readTimeline(in), Words.readTimeline(in), Words.readLsn(in));
             case 34 -> new Event.SmartShutdownSeen();
             case 60 -> new Event.StoredSlowly(in.number());
@@ -470,12 +470,13 @@ public final class HostEventCodec {
                 begin(out, 21, now);
                 writeKept(out, look);
             }
-            case Event.WritesSeen(var commitsEnd, var diskWaits, var slowWriteMillis, var diskLoaded) -> {
+            case Event.WritesSeen(var commitsEnd, var diskWaits, var slowWriteMillis, var diskLoaded, var replay) -> {
                 begin(out, 30, now);
                 Words.writeLsn(out, commitsEnd);
                 out.bool(diskWaits);
                 out.u32(slowWriteMillis);
                 out.bool(diskLoaded);
+                out.u32(replay);
             }
             case Event.Recalled(var followed, var timeline, var commitsEnd) -> {
                 begin(out, 31, now);

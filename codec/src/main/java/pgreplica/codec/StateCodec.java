@@ -262,6 +262,7 @@ final class StateCodec {
         out.bool(server.writes().diskWaits());
         out.u32(server.writes().slowWriteMillis());
         out.bool(server.writes().diskLoaded());
+        out.u32(server.writes().replayMegabytes());
         Words.writeTimeline(out, server.commits().timeline());
         Words.writeLsn(out, server.commits().end());
         out.bool(server.commits().weaker());

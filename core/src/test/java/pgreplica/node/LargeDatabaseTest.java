@@ -112,7 +112,7 @@ class LargeDatabaseTest {
     @CsvSource({"1000, true", "0, false"})
     void aPrimaryWithASlowDiskAnnouncesTheStallOfItsHandover(int writeMillis, boolean stays) {
         standbysLack(1);
-        cluster.give("n1", new Event.WritesSeen(Lsn.ZERO, false, writeMillis, false));
+        cluster.give("n1", new Event.WritesSeen(Lsn.ZERO, false, writeMillis, false, 0));
         var term = cluster.member("n2").state.raft().term();
         cluster.give("n1", request(1, "switchover", "n2"));
         cluster.run(20);
@@ -124,7 +124,7 @@ class LargeDatabaseTest {
     @Test
     void aStopDoesNotTakeItsOwnSlowWriteForTheSilenceOfOthers() {
         standbysLack(1);
-        cluster.give("n1", new Event.WritesSeen(Lsn.ZERO, false, 1000, false));
+        cluster.give("n1", new Event.WritesSeen(Lsn.ZERO, false, 1000, false, 0));
         cluster.give("n1", STOP);
         cluster.run(100);
         assertThat(stage()).isEqualTo(Stage.SENDING);
@@ -168,7 +168,8 @@ class LargeDatabaseTest {
         found(mode, witness);
         slow(Action.Checkpoint.class);
         cluster.done.clear();
-        cluster.give("n1", how.equals("stop") ? STOP : how.equals("failover") ? request(1, how) : request(1, how, "n2"));
+        cluster.give("n1",
+                how.equals("stop") ? STOP : how.equals("failover") ? request(1, how) : request(1, how, "n2"));
         for (int i = 0; i < checkpoints; i++) {
             progress(i == 0 ? 10 : 9);
             assertThat(stage()).isEqualTo(Stage.CHECKPOINTING);
@@ -176,6 +177,17 @@ class LargeDatabaseTest {
         }
         cluster.run(500);
         assertThat(cluster.last("n1", Action.ShutDown.class).orElseThrow().whole()).isEqualTo(whole);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"switchover, 96, false", "switchover, 128, true", "failover, 128, false"})
+    void aSwitchoverShortensALongReplayByACheckpoint(String how, int megabytes, boolean checkpoints) {
+        cluster.give("n1", new Event.WritesSeen(Lsn.ZERO, false, 0, false, megabytes));
+        cluster.done.clear();
+        cluster.give("n1", how.equals("failover") ? request(1, how) : request(1, how, "n2"));
+        cluster.run(1000);
+        assertThat(cluster.last("n1", Action.Checkpoint.class).isPresent()).isEqualTo(checkpoints);
+        assertThat(cluster.last("n1", Action.ShutDown.class).orElseThrow().whole()).isFalse();
     }
 
     @Test

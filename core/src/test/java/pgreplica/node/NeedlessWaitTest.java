@@ -43,7 +43,7 @@ class NeedlessWaitTest {
     }
 
     private void commit(long bytes, long millis) {
-        cluster.give("n1", new Event.WritesSeen(new Lsn(cluster.member("n1").end.value() + bytes), false, 0, false));
+        cluster.give("n1", new Event.WritesSeen(new Lsn(cluster.member("n1").end.value() + bytes), false, 0, false, 0));
         writeWithoutCommit(bytes, millis);
     }
 
@@ -53,7 +53,7 @@ class NeedlessWaitTest {
 
     private void disk(String name, boolean waits, int slowMillis, boolean loaded) {
         var commitsEnd = cluster.member(name).state.server().writes().commitsEnd();
-        cluster.give(name, new Event.WritesSeen(commitsEnd, waits, slowMillis, loaded));
+        cluster.give(name, new Event.WritesSeen(commitsEnd, waits, slowMillis, loaded, 0));
     }
 
     private void hang(String name, boolean hangs) {
@@ -150,7 +150,7 @@ class NeedlessWaitTest {
         cluster.start("n1");
         cluster.run(3000);
         assertThat(cluster.open()).contains(N1);
-        cluster.give("n1", new Event.WritesSeen(cluster.member("n1").fork, false, 0, false));
+        cluster.give("n1", new Event.WritesSeen(cluster.member("n1").fork, false, 0, false, 0));
         writeWithoutCommit(456, idleMillis);
         commit(40, 7000);
         cluster.kill("n1");
@@ -409,7 +409,7 @@ class NeedlessWaitTest {
         cluster.give("n1", request(7, "switchover", "n3"));
         cluster.run(3000);
         assertThat(cluster.open()).contains(new NodeId("n3"));
-        cluster.give("n3", new Event.WritesSeen(cluster.member("n3").fork, false, 0, false));
+        cluster.give("n3", new Event.WritesSeen(cluster.member("n3").fork, false, 0, false, 0));
         cluster.run(10);
         cluster.kill("n3");
         cluster.run(4000);

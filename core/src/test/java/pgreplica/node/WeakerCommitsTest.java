@@ -23,7 +23,7 @@ class WeakerCommitsTest {
     void found() {
         cluster.run(8000);
         var primary = cluster.member("n1");
-        cluster.give("n1", new Event.WritesSeen(primary.end, false, 0, false));
+        cluster.give("n1", new Event.WritesSeen(primary.end, false, 0, false, 0));
         cluster.run(1000);
     }
 

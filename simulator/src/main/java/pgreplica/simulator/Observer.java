@@ -104,7 +104,8 @@ final class Observer {
                         : Long.MAX_VALUE;
         commitsEndSeen = commitsEnd;
         var writes = new Event.WritesSeen(new Lsn(end), host.storage.waits(), host.storage.slowWriteMillis(),
-                host.storage.waits() && host.storage.slowWriteMillis() >= 1000);
+                host.storage.waits() && host.storage.slowWriteMillis() >= 1000,
+                host.planned.dirtyMillis > 0 ? 512 : 0);
         if (writes.equals(lastWrites)) return;
         lastWrites = writes;
         host.give(writes);

@@ -38,7 +38,7 @@ class BusySpeedTest {
     void eachPauseHasItsBoundAndIsNoLongerThanWithTheLastRelease(Layout layout, Storage storage, String events) {
         assumeTrue(BusyBench.canRun(), "needs the right to mount and to make cgroups");
         var former = FormerReleaseTest.buildNamedBy("PGREPLICA_FORMER");
-        var bench = new BusyBench(Optional.empty(), CHECKPOINT, LONGEST_CHECKPOINT,
+        var bench = new BusyBench(Optional.empty(), CHECKPOINT, LONGEST_CHECKPOINT, 0,
                 System.getenv().getOrDefault("PGREPLICA_PG", "15"));
         var checks = new SoftAssertions();
         try (var ours = bench.site(layout, storage, Optional.empty());

@@ -3,6 +3,7 @@ package pgreplica.clustertests.rejoin;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static pgreplica.clustertests.support.Guarantee.P11;
+import static pgreplica.clustertests.support.Guarantee.P4;
 import static pgreplica.clustertests.support.Guarantee.P7;
 import static pgreplica.harness.Await.LIMIT;
 
@@ -196,9 +197,36 @@ class LateCheckpointTest {
         }
     }
 
+    /** The target's node worker stands still from the moment when the primary's shutdown waits for one last process. */
+    @Test
+    @Guards({P4, P11})
+    @Tag("turn")
+    void aNodeFromWhichNobodyTookOverStartsFromItsOwnCheckpoint() {
+        try (var cluster = site().start()) {
+            var former = prepared(cluster);
+            var target = cluster.others(former).getFirst();
+            former.sql("app", "insert into kept values (1)");
+            long mark = former.logMark();
+            former.freezeTitled("autovacuum launcher");
+            Checks.switchOver(former, target);
+            former.awaitLog("received fast shutdown request", mark, LIMIT);
+            target.freezeTitled("pg_replica watchdog");
+            target.freezeWorker();
+            former.thaw();
+            former.awaitLog("the next primary has all WAL", mark, LIMIT);
+            target.kill();
+            former.awaitLog("database system was shut down at", mark, LIMIT);
+            assertThat(former.logSince(mark)).doesNotContain(TAKEN_BACK);
+            assertThat(cluster.awaitPrimary().sql("app", "select count(*) from kept").single()).isEqualTo("1");
+            target.start();
+            cluster.awaitWhole();
+            Checks.allNodesIdentical(cluster);
+        }
+    }
+
     /**
-     * Clients of all kinds, autovacuum and a spread checkpoint are at work, and the archive replaces no file. It must not
-     * get the segment of a fork from the former primary: a standby that reads it would go past the fork.
+     * Clients of all kinds, autovacuum and a spread checkpoint are at work, and the archive replaces no file. It must
+     * not get the segment of a fork from the former primary: a standby that reads it would go past the fork.
      */
     @Test
     @Guards({P7, P11})

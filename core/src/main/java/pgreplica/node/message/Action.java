@@ -202,8 +202,8 @@ public sealed interface Action {
      * {@link Restart} or {@link GoOnStopping}. {@link Event.TaskDone} tells whether this receiver has got all WAL.
      * Afterwards the server starts again, unless an operator has stopped it.
      *
-     * @param whole that WAL includes the shutdown checkpoint. Otherwise the checkpoint waits for the end of the handover,
-     *              and the next start takes it back.
+     * @param whole that WAL includes the shutdown checkpoint. Otherwise the checkpoint waits for the end of the
+     *              handover, and the next start takes it back.
      */
     record ShutDown(String receiver, boolean whole) implements Plain {}
 

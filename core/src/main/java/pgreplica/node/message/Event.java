@@ -187,9 +187,11 @@ public sealed interface Event {
      * @param diskWaits       a trial write is overdue, was so a moment ago, or has met an I/O error
      * @param slowWriteMillis how long a recent trial write took that was slow; 0: none was
      * @param diskLoaded      a load may explain why the last overdue trial write had to wait
+     * @param replayMegabytes a primary's WAL since its last checkpoint, rounded down to a multiple of 32
      */
-    record WritesSeen(Lsn commitsEnd, boolean diskWaits, int slowWriteMillis, boolean diskLoaded) implements Event {
-        public static final WritesSeen NONE = new WritesSeen(Lsn.ZERO, false, 0, false);
+    record WritesSeen(Lsn commitsEnd, boolean diskWaits, int slowWriteMillis, boolean diskLoaded, int replayMegabytes)
+            implements Event {
+        public static final WritesSeen NONE = new WritesSeen(Lsn.ZERO, false, 0, false, 0);
 
         public boolean isSlow() {
             return diskWaits || slowWriteMillis > 0;

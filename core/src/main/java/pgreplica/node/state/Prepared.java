@@ -38,11 +38,13 @@ public record Prepared(Optional<Login> login, SortedMap<NodeId, Optional<String>
     }
 
     public Prepared tried(NodeId node, long millis) {
-        return new Prepared(login, logins, FrozenMap.with(triedAt, node, millis), noStreamSinceMillis, noted, replaced, quiet);
+        return new Prepared(login, logins, FrozenMap.with(triedAt, node, millis), noStreamSinceMillis, noted, replaced,
+                quiet);
     }
 
     public Prepared withoutStreamSince(long millis) {
-        return millis == noStreamSinceMillis ? this : new Prepared(login, logins, triedAt, millis, noted, replaced, quiet);
+        return millis == noStreamSinceMillis ? this
+                : new Prepared(login, logins, triedAt, millis, noted, replaced, quiet);
     }
 
     public Prepared notedOver(Optional<RequiredWal> before) {

@@ -26,19 +26,21 @@ public final class BusyBench {
     private final Optional<String> syncMode;
     private final Duration checkpoint;
     private final Duration watch;
+    private final long moreWal;
     private final String version;
 
     /**
      * @param syncMode empty for what the default is in each layout; named, so that a former release gets it too
      * @see BusySite.Plan
      */
-    public BusyBench(Optional<String> syncMode, Duration checkpoint, Duration watch, String version) {
+    public BusyBench(Optional<String> syncMode, Duration checkpoint, Duration watch, long moreWal, String version) {
         if (!canRun()) throw new HarnessException("this needs root, FUSE, loop devices and cgroups");
         if (checkpoint.toSeconds() < 1 || checkpoint.toSeconds() > 120)
             throw new HarnessException("the checkpoint must take 1 to 120 seconds");
         this.syncMode = syncMode;
         this.checkpoint = checkpoint;
         this.watch = watch;
+        this.moreWal = moreWal;
         this.version = version;
     }
 
@@ -79,7 +81,8 @@ public final class BusyBench {
     }
 
     public BusySite site(Layout layout, Storage storage, Optional<Path> build) {
-        return new BusySite(new BusySite.Plan(layout, syncMode(layout), storage, checkpoint, watch, version), build);
+        return new BusySite(new BusySite.Plan(layout, syncMode(layout), storage, checkpoint, watch, moreWal, version),
+                build);
     }
 
     private String syncMode(Layout layout) {

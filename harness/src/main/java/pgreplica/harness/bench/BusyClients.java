@@ -42,6 +42,19 @@ final class BusyClients implements AutoCloseable {
         return change("generate_series(0, " + (pages - 1) + ")");
     }
 
+    /** Writes about so much WAL for a small table, whose pages add little to a checkpoint. */
+    static String rewrite(long megabytes) {
+        return """
+                do $$ begin
+                    create table if not exists churn as select repeat('x', 1000) as filler from generate_series(1, 7);
+                    for i in 1..%d loop
+                        set local synchronous_commit = off;
+                        update churn set filler = repeat(chr(97 + i %% 26), 1000);
+                        commit;
+                    end loop;
+                end $$""".formatted(megabytes * 130);
+    }
+
     /** An update of one row in each of these pages, which are an SQL expression for their numbers. */
     private static String change(String numbers) {
         return "set local enable_seqscan = off; update big set n = n + 1 where id = any (array(select 1 + "

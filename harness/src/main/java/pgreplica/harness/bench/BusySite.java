@@ -28,9 +28,10 @@ public final class BusySite implements AutoCloseable {
      *
      * @param checkpoint how long the storage needs for all pages that the clients change
      * @param watch      how long the checkpoint after the promotion is waited for at most
+     * @param moreWal    so many megabytes of WAL are added between the last checkpoint and the event
      */
     public record Plan(Layout layout, String syncMode, Storage storage, Duration checkpoint, Duration watch,
-            String version) {
+            long moreWal, String version) {
         /** With quorum and a witness, nobody commits while one of the two data nodes is down. */
         boolean needsBothNodes() {
             return layout == Layout.WITNESS && syncMode.equals("quorum");
@@ -78,6 +79,7 @@ public final class BusySite implements AutoCloseable {
         cluster.others(calm()).forEach(standby -> sql(standby, "checkpoint"));
         // A shutdown fills what is left of the segment, so that must not depend on the runs before.
         sql(calm(), pages > 0 ? BusyClients.changeAll(pages) : "select pg_switch_wal()");
+        if (plan.moreWal() > 0) sql(calm(), BusyClients.rewrite(plan.moreWal()));
         var primary = calm();
         cluster.syncDisks();
         try (var _ = new BusyClients(cluster, plan.storage().isBusy() ? pages : 0);

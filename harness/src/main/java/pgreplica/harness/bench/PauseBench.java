@@ -119,7 +119,8 @@ public final class PauseBench {
         settle(cluster);
         String former = primary.log();
         String next = target(cluster, primary).log();
-        between(lastLogged(former, "received fast shutdown request"), lastLogged(former, "the next primary has all WAL"),
+        between(lastLogged(former, "received fast shutdown request"),
+                lastLogged(former, "the next primary has all WAL"),
                 what + ": the end of the sessions", this::note);
         between(lastLogged(next, "received promote request"), lastLogged(next, "promoted to timeline"),
                 what + ": PostgreSQL's promotion", this::note);

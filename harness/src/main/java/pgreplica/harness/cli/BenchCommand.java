@@ -221,6 +221,10 @@ public final class BenchCommand {
                 description = "how long the checkpoint after a promotion is waited for at most")
         private int watchSeconds;
 
+        @Option(names = "--more-wal", paramLabel = "MEGABYTES", defaultValue = "0",
+                description = "WAL that is added between the last checkpoint and the event")
+        private long moreWal;
+
         @Option(names = "--sync", paramLabel = "MODE",
                 description = "auto, quorum, quorum_available or off; by default what auto is in each layout")
         private String syncMode;
@@ -232,7 +236,7 @@ public final class BenchCommand {
         @Override
         Report measure() {
             return new BusyBench(Optional.ofNullable(syncMode), Duration.ofSeconds(seconds),
-                    Duration.ofSeconds(watchSeconds), version)
+                    Duration.ofSeconds(watchSeconds), moreWal, version)
                     .run(layouts.stream().map(Layout::named).toList(), storages, cases, runs, beside);
         }
     }
