@@ -265,6 +265,7 @@ pgr_event_archive_seen(PgrWriter *to, int segment_size, bool always, const PgrAr
 	pgr_put_str(to, look->failed);
 	pgr_put_i64(to, (int64) look->failed_segment);
 	pgr_put_u8(to, look->command_runs);
+	pgr_put_u8(to, look->has_histories);
 }
 
 static inline void

@@ -117,6 +117,7 @@ take_archive_order(PgrReader *from, PgrArchiveOrder *order)
 	pgr_take_str(from, order->file, sizeof(order->file));
 	order->sample_timeline = pgr_take_u32(from);
 	order->sample = pgr_take_i64(from);
+	order->histories_to = pgr_take_u32(from);
 }
 
 #define FIELD(declaration, reading) reading;

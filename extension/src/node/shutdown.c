@@ -17,13 +17,13 @@
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
-#include "access/xlogarchive.h"
 #include "miscadmin.h"
 #include "replication/walsender.h"
 #include "replication/walsender_private.h"
 #include "storage/ipc.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"
+#include "storage/standby.h"
 #include "utils/wait_event.h"
 
 #include "base/clock.h"
@@ -39,9 +39,6 @@
 /* Writes pause while the shutdown waits for a WAL sender, such as one whose subscriber confirms nothing. */
 #define SENDER_PATIENCE_MS 200
 
-/* The shutdown checkpoint waits so long for the archiver to end its work. */
-#define ARCHIVER_PATIENCE_MS 1000
-
 /* After an archive command has ended, the archiver notes that and leaves. */
 #define ARCHIVER_LEAVES_MS 1000
 
@@ -53,11 +50,11 @@ static struct
 	bool whole;			 /* the successor is to get the shutdown checkpoint */
 	bool worker_is_told; /* so all other processes are told to end, too */
 	bool is_sealed;
-	int64 over_ms;
+	bool over;
 	PgrHandedOver at; /* without "whole"; zeros until the successor has confirmed it */
 	WalSnd *sender;	  /* to the successor; NULL: there is none */
 	pid_t sender_pid;
-	bool told;			/* the core knows whether the successor has all WAL */
+	int64 told_ms;		/* since when the core knows whether the successor has all WAL */
 	int64 stopping_ms;	/* since when the WAL senders are waited for */
 	int64 archiving_ms; /* when an archive command was last seen to run */
 	int last_turns;		/* of the voting loop, after the server has ended */
@@ -111,20 +108,26 @@ pgr_shutdown_has_begun(void)
 bool
 pgr_shutdown_hands_over(void)
 {
-	return down.begun && down.over_ms == 0;
+	return down.begun && !down.over;
 }
 
 bool
 pgr_shutdown_is_awaited(void)
 {
-	return pgr_shutdown_hands_over() && !down.told;
+	return pgr_shutdown_hands_over() && down.told_ms == 0;
 }
 
 void
 pgr_shutdown_handed_over(void)
 {
-	if (pgr_shutdown_hands_over())
-		down.over_ms = pgr_now_ms();
+	if (!pgr_shutdown_hands_over())
+		return;
+	down.over = true;
+	/* If nobody has tried to take over, the cluster may need this node, and without a replay. */
+	if (!down.is_sealed)
+		down.at = (PgrHandedOver){0};
+	if (down.at.end != InvalidXLogRecPtr)
+		pgr_late_checkpoint_expect(&down.at);
 }
 
 XLogRecPtr
@@ -238,31 +241,34 @@ pgr_shutdown_has_news(bool *confirmed)
 	/* In this order: a sender ends only after the checkpoint, and no WAL follows that. */
 	*confirmed = down.whole ? checkpoint_is_written() && seen.flushed >= GetFlushRecPtr(NULL) : gets_final_wal(seen);
 	if (*confirmed || down.sender == NULL || seen.pid != down.sender_pid)
-		down.told = true;
+		down.told_ms = pgr_now_ms();
 	else if (seen.stops && down.stopping_ms == 0)
 		down.stopping_ms = pgr_now_ms();
 	else if (seen.stops && pgr_now_ms() - down.stopping_ms >= SENDER_PATIENCE_MS)
 		(void) signal_senders(LATE, SIGTERM);
-	return down.told;
+	return down.told_ms != 0;
 }
 
 /*
- * The shutdown fills the segment in which the successor took over, and offers it to the archiver.  A standby that reads
- * the archive would replay that past the fork.  So an archiver that has no other segment left is told to begin no
- * other file, and true is returned.  One with a backlog comes to this segment last, and mostly finds it set aside.
+ * The shutdown would fill the segment in which the successor took over, and offer it to the archiver.  A standby that
+ * reads the archive would replay that past the fork.  So this process fills it first, and does not offer it.
  */
-static bool
-keeps_fork_from_archive(void)
+static void
+keep_fork_from_archive(void)
 {
-	pid_t archiver = pgr_archiver_waiting_for(WAIT_EVENT_ARCHIVER_MAIN);
+	pid_t idle_archiver = pgr_archiver_waiting_for(WAIT_EVENT_ARCHIVER_MAIN);
+	int mode = XLogArchiveMode;
 	char name[MAXFNAMELEN];
 
-	if (down.at.end == InvalidXLogRecPtr || !XLogArchivingActive())
-		return true;
+	XLogArchiveMode = ARCHIVE_MODE_OFF;
+	(void) LogStandbySnapshot(); /* an empty segment would stay open */
+	(void) RequestXLogSwitch(false);
+	XLogArchiveMode = mode;
 	XLogFileName(name, down.at.timeline, down.at.end / wal_segment_size, wal_segment_size);
-	if (XLogArchiveIsReady(name))
-		(void) pgr_archive_status_set(name, PGR_INHERITED);
-	return archiver != 0 && pgr_archive_status_first(PGR_READY) == 0 && kill(archiver, SIGTERM) == 0;
+	(void) pgr_archive_status_set(name, PGR_INHERITED);
+	/* A running checkpoint begins one more segment.  No restore reads that, but it would only take room. */
+	if (idle_archiver != 0 && pgr_archive_status_first(PGR_READY) == 0)
+		(void) kill(idle_archiver, SIGTERM);
 }
 
 static void
@@ -296,19 +302,22 @@ fork_last_voter(void)
 	(void) sigprocmask(SIG_SETMASK, &before, NULL);
 }
 
+/* If the successor has died, the next election should find this server started again. */
+static bool
+may_be_taken_over_soon(void)
+{
+	return down.told_ms == 0 ||
+		   (down.at.end != InvalidXLogRecPtr && (down.is_sealed || pgr_now_ms() - down.told_ms < pgr_election_timeout));
+}
+
 void
 pgr_shutdown_worker_is_told(void)
 {
 	down.worker_is_told = true;
-	if (!down.whole && pgr_shutdown_hands_over())
+	if (!down.whole && !down.over && may_be_taken_over_soon())
 		return;
-	/* Nobody has tried to take over, so the cluster may need this node, without a replay. */
-	if (!down.is_sealed)
-		down.at = (PgrHandedOver){0};
-	if (!keeps_fork_from_archive() && pgr_now_ms() - down.over_ms < ARCHIVER_PATIENCE_MS)
-		return;
-	if (down.at.end != InvalidXLogRecPtr)
-		pgr_late_checkpoint_expect(&down.at);
+	if (down.over && down.at.end != InvalidXLogRecPtr && XLogArchivingActive())
+		keep_fork_from_archive();
 	fork_last_voter();
 }
 
@@ -340,7 +349,7 @@ pgr_shutdown_goes_on(void)
 	if (pg_atomic_read_u32(&pgr_restart->operator_stop) == SIGQUIT ||
 		pg_atomic_read_u32(&pgr_restart->mode) == PGR_RESTART_IMMEDIATE)
 		return false;
-	if (down.over_ms == 0)
+	if (!down.over)
 		return true;
 	/* The next primary archives what this server's archiver has left, and one more turn tells it what that is. */
 	if (pg_atomic_read_u32(&pgr_restart->has_ended) != 0)
@@ -348,7 +357,6 @@ pgr_shutdown_goes_on(void)
 		pgr_worker_wake();
 		return XLogArchivingActive() && down.last_turns++ == 0;
 	}
-	(void) keeps_fork_from_archive();
 	if (pgr_restart_is_under_way())
 		hasten_restart();
 	return pgr_restart_is_under_way() || XLogArchivingActive();

@@ -178,8 +178,7 @@ pgr_late_checkpoint_take_back(void)
 		hindrance = take_back(&at);
 	if (hindrance != NULL)
 		ereport(LOG,
-				(errmsg("pg_replica does not take back the checkpoint of this node's last handover: %s", hindrance),
-				 errdetail("The node is rewound if the cluster has gone on without that checkpoint.")));
+				(errmsg("pg_replica does not take back the checkpoint of this node's last handover: %s", hindrance)));
 	if (unlink(NOTE_FILE) != 0 || !pgr_file_fsync("."))
 		ereport(FATAL, (errcode_for_file_access(), errmsg("could not remove file \"%s\": %m", NOTE_FILE)));
 }

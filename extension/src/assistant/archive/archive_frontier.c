@@ -172,16 +172,16 @@ tend_copies(bool has_archiver)
 static void
 mark_files(void)
 {
-	static bool has_offered = false;
 	bool offers = seen.primary != 0 && order.archives_before != 0;
-	bool wakes = (offers && !has_offered) || order.verdict != PGR_VERDICT_NONE;
+	bool wakes = (offers && !seen.has_offered) || order.verdict != PGR_VERDICT_NONE;
 	char *own = pgr_sprintf("%08X", seen.primary);
 	char name[MAXFNAMELEN];
 
-	if (offers && !has_offered)
-		pgr_archive_histories_inherit(history, known_before != 0 && known_before < order.note.from ? known_before
-																								   : order.note.to);
-	has_offered |= offers;
+	if (offers && !seen.has_offered)
+		pgr_archive_histories_inherit(
+			history, known_before != 0 && known_before < order.note.from ? known_before : order.note.to,
+			order.histories_to);
+	seen.has_offered |= offers;
 	if (order.verdict != PGR_VERDICT_NONE && XLogArchiveIsReady(order.file))
 		(void) pgr_archive_status_set(order.file, order.verdict == PGR_VERDICT_GIVE_UP ? PGR_DONE : PGR_INHERITED);
 	pgr_file_foreach (entry, PGR_STATUS_DIRECTORY, NULL)
@@ -248,11 +248,14 @@ look_at_files(PgrArchiveLook *look)
 	TimeLineID timeline;
 
 	look->waiting = PG_INT64_MAX;
+	look->has_histories = look->has_offered;
 	for (int i = 0; i < 2; i++)
 		pgr_file_foreach (entry, i == 0 ? PGR_STATUS_DIRECTORY : directory, NULL)
 		{
 			bool is_done = pgr_archive_status_is(entry.name, PGR_DONE, name);
 
+			if (!is_done && strstr(entry.name, ".history") != NULL)
+				look->has_histories = false;
 			strlcpy(name, entry.name, XLOG_FNAME_LEN + 1);
 			segment = pgr_archive_status_segment(name, &timeline);
 			if (segment == 0 || strchr(entry.name, '.') != strrchr(entry.name, '.'))

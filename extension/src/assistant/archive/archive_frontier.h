@@ -28,7 +28,7 @@ typedef struct PgrArchiveLook
 	TimeLineID primary, parent;
 	XLogRecPtr fork;
 	PgrFrontier noted;
-	bool own, asks_for_backup, command_runs;
+	bool own, asks_for_backup, command_runs, has_offered, has_histories;
 	XLogSegNo backup, waiting, held, failed_segment;
 	int64 archived;
 	char failed[MAXFNAMELEN];
@@ -36,7 +36,7 @@ typedef struct PgrArchiveLook
 
 typedef struct PgrArchiveOrder
 {
-	TimeLineID primary, sample_timeline;
+	TimeLineID primary, sample_timeline, histories_to;
 	PgrFrontier note;
 	bool own, gap;
 	XLogSegNo archived_from, archived_to, keeps_from, archives_before, sample;

@@ -70,9 +70,9 @@ write_skipped(TimeLineID number)
 		ereport(LOG, (errcode_for_file_access(), errmsg("pg_replica could not write \"%s\": %m", path)));
 }
 
-/* Those of the timelines that began in the segment "first" or later, and of the numbers between them. */
+/* Those of the timelines that began in the segment "first" or later, and of the numbers between them, after "known". */
 void
-pgr_archive_histories_inherit(List *history, XLogSegNo first)
+pgr_archive_histories_inherit(List *history, XLogSegNo first, TimeLineID known)
 {
 	TimeLineID own = ((TimeLineHistoryEntry *) linitial(history))->tli;
 	TimeLineID parent = list_length(history) > 1 ? ((TimeLineHistoryEntry *) lsecond(history))->tli : own;
@@ -88,6 +88,7 @@ pgr_archive_histories_inherit(List *history, XLogSegNo first)
 		else if (number > parent && pgr_config.restored)
 			continue; /* it came from the archive */
 		TLHistoryFileName(name, number);
-		(void) pgr_archive_status_set(name, PGR_READY);
+		if (number > known)
+			(void) pgr_archive_status_set(name, PGR_READY);
 	}
 }

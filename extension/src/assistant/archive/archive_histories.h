@@ -8,6 +8,6 @@
 #include "access/xlogdefs.h"
 #include "nodes/pg_list.h"
 
-extern void pgr_archive_histories_inherit(List *history, XLogSegNo first);
+extern void pgr_archive_histories_inherit(List *history, XLogSegNo first, TimeLineID known);
 
 #endif /* PGR_ARCHIVE_HISTORIES_H */

@@ -46,12 +46,13 @@ final class ArchiveCodec {
         out.str(look.failed());
         out.i64(look.failedSegment());
         out.bool(look.commandRuns());
+        out.bool(look.hasHistories());
     }
 
     static ArchiveSeen readSeen(ByteReader in) {
         return new ArchiveSeen(in.i64(), in.bool(), Words.readTimeline(in), Words.readTimeline(in), Words.readLsn(in),
                 readFrontier(in), in.bool(), in.bool(), in.i64(), in.i64(), in.i64(), in.i64(), in.str(), in.i64(),
-                in.bool());
+                in.bool(), in.bool());
     }
 
     static void writeOrder(ByteWriter out, TendArchive order) {
@@ -67,11 +68,13 @@ final class ArchiveCodec {
         out.str(order.file());
         Words.writeTimeline(out, order.sampleTimeline());
         out.i64(order.sample());
+        Words.writeTimeline(out, order.historiesTo());
     }
 
     static TendArchive readOrder(ByteReader in) {
         return new TendArchive(Words.readTimeline(in), readFrontier(in), in.bool(), in.bool(), in.i64(), in.i64(),
-                in.i64(), in.i64(), verdictOf(in.u8()), in.str(), Words.readTimeline(in), in.i64());
+                in.i64(), in.i64(), verdictOf(in.u8()), in.str(), Words.readTimeline(in), in.i64(),
+                Words.readTimeline(in));
     }
 
     private static TendArchive.Verdict verdictOf(int number) {
@@ -92,5 +95,6 @@ final class ArchiveCodec {
         out.i64(state.refusal().atMillis());
         out.u8(VERDICTS.indexOf(state.refusal().verdict()));
         out.list(state.lacking(), Words::writeNode);
+        Words.writeTimeline(out, state.histories());
     }
 }

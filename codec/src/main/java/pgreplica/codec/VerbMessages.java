@@ -72,6 +72,8 @@ final class VerbMessages {
             case PeerMessage.ArchiveIsAt(Frontier(var timeline, var from, var to, var ahead, var backup), var lacks) ->
                 request(out, NO_ID, "archive_is_at", List.of(timeline.toString(), Long.toString(from),
                         Long.toString(to), Long.toString(ahead), Long.toString(backup), lacks ? "lacks" : ""));
+            case PeerMessage.HistoriesArchived(var timeline) ->
+                request(out, NO_ID, "histories_archived", List.of(timeline.toString()));
             case PeerMessage.Overloaded(var silence, var millis) ->
                 request(out, NO_ID, "overloaded", List.of(Long.toString(silence), Long.toString(millis)));
             case PeerMessage.AnswersLate(var millis) ->
@@ -126,6 +128,7 @@ final class VerbMessages {
             case "archive_is_at" -> new PeerMessage.ArchiveIsAt(new Frontier(Words.timeline(word(words, 0)),
                     Words.number(word(words, 1), 10), Words.number(word(words, 2), 10),
                     Words.number(word(words, 3), 10), Words.number(word(words, 4), 10)), !word(words, 5).isEmpty());
+            case "histories_archived" -> new PeerMessage.HistoriesArchived(Words.timeline(word(words, 0)));
             case "overloaded" ->
                 new PeerMessage.Overloaded(Words.number(word(words, 0), 10), Words.number(word(words, 1), 10));
             case "answers_late" -> new PeerMessage.AnswersLate(Words.number(word(words, 0), 10));

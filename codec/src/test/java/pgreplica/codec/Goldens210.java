@@ -17,6 +17,7 @@ final class Goldens210 {
 
     static List<Golden> all() {
         return List.of(message("site-given-up", new SiteGivenUp()),
+                message("histories-archived", new PeerMessage.HistoriesArchived(new Timeline(7))),
                 message("returns-soon", new PeerMessage.ReturnsSoon()),
                 message("archive-is-at", new ArchiveIsAt(new Frontier(new Timeline(7), 11, 13, 17, 12), true)),
                 message("weaker-commits-end", new CommitsEnd(new Timeline(3), new Lsn(0x3000148), true)));

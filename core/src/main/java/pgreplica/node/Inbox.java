@@ -113,6 +113,7 @@ final class Inbox {
             case PeerMessage.Verdict verdict -> Publisher.heard(turn, from, verdict);
             case PeerMessage.SiteGivenUp() -> SiteChange.giveUp(turn);
             case PeerMessage.CatchUp() -> Preparation.catchUp(turn, from);
+            case PeerMessage.HistoriesArchived(var timeline) -> Archiving.learnOfHistories(turn, timeline);
             case PeerMessage.ReturnsSoon() -> Preparation.returnsSoon(turn);
             case PeerMessage.ShutsDown() -> Shutdown.heard(turn, from);
             case PeerMessage.AnswersLate(var millis) -> Overloads.answersLate(turn, millis);

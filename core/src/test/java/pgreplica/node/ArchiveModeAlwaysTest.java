@@ -29,7 +29,7 @@ class ArchiveModeAlwaysTest {
 
         cluster.give(next, new Event.ArchiveSeen(SEGMENT_BYTES, true, cluster.member(next).timeline, former,
                 new Lsn(9 * SEGMENT_BYTES), Frontier.NONE, false, false, 0, Long.MAX_VALUE, firstSegmentHere, 0, "", 0,
-                false));
+                false, false));
         assertThat(cluster.last(next, Action.TendArchive.class).orElseThrow().gap()).isEqualTo(gap);
     }
 }

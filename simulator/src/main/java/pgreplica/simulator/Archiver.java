@@ -251,7 +251,7 @@ final class Archiver {
                 isPrimary ? world.archive.orElseThrow().backupOn(wal.branch()) : 0,
                 waiting.isEmpty() ? Long.MAX_VALUE : waiting.firstKey().segment(), first, archived,
                 failed.map(File::name).orElse(""), failed.map(File::segment).orElse(0L),
-                command.filter(Command::ofStandby).isPresent());
+                command.filter(Command::ofStandby).isPresent(), false);
         failed = Optional.empty();
         if (seen.equals(told) && world.nowMillis - toldMillis < REPEAT_MILLIS) return;
         told = seen;

@@ -250,10 +250,13 @@ class LateCheckpointTest {
                     primary::describe);
             try (var files = Files.list(archive)) {
                 var numbers = files.map(file -> file.getFileName().toString()).filter(name -> name.length() == 24)
-                        .map(name -> Long.parseLong(name.substring(16), 16)).sorted().toList();
-                assertThat(numbers).as("each segment once").doesNotHaveDuplicates()
-                        .hasSize((int) (numbers.getLast() - numbers.getFirst() + 1));
+                        .map(name -> Long.parseLong(name.substring(16), 16)).distinct().sorted().toList();
+                assertThat(numbers).as("no gap").hasSize((int) (numbers.getLast() - numbers.getFirst() + 1));
             }
+            for (var fork : primary.sql("select timeline - 1, substr(pg_walfile_name(fork_lsn::pg_lsn + 1), 9)"
+                    + " from pg_replica.history() where cause <> 'founding'").values())
+                assertThat(archive.resolve("%08X".formatted(Long.valueOf(fork.getFirst())) + fork.getLast()))
+                        .doesNotExist();
             assertThat(primary.sql("select setting from pg_replica.check() where not ok").column(0))
                     .doesNotContain("archive gap");
             Quorums.reconfigure(cluster, Map.of("autovacuum", "off"));

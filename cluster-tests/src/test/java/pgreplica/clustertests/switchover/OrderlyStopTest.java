@@ -75,6 +75,30 @@ class OrderlyStopTest {
         }
     }
 
+    @Test
+    @Guards(P11)
+    @Tag("turn")
+    void changesWithinOneSegmentOfferTheArchiveNoFileTwice() throws IOException {
+        try (var cluster = archiving()) {
+            var archive = Files.createDirectory(cluster.blueprint().home().resolve("archive"));
+            Account.forServers().own(archive);
+            Quorums.reconfigure(cluster,
+                    Map.of("archive_command", "test ! -f HERE/%f && cp %p HERE/%f".replace("HERE", "" + archive)));
+            SlowArchive.fillSegment(cluster.awaitPrimary());
+            for (int i = 0; i < 4; i++) {
+                var former = cluster.awaitWhole().awaitPrimary();
+                former.sql("create table change_" + i + " ()");
+                Checks.switchOver(former, cluster.others(former).getFirst());
+                cluster.awaitPrimaryOtherThan(former);
+                former.awaitStreaming(LIMIT);
+            }
+            var primary = cluster.awaitWhole().awaitPrimary();
+            var last = archive.resolve(SlowArchive.fillSegment(primary));
+            Await.condition("the archive has " + last, LIMIT, () -> Files.exists(last), primary::describe);
+            for (var node : cluster.nodes()) assertThat(node.log()).doesNotContain("archive command failed");
+        }
+    }
+
     /** Its immediate shutdown would kill the command, which PostgreSQL alone would not. */
     @Test
     @Guards(P11)

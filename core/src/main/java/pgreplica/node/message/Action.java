@@ -246,10 +246,11 @@ public sealed interface Action {
      * @param keepsFrom      a standby keeps its copies of the WAL from here on; 0: none
      * @param archivesBefore the waiting files before this segment may be archived here, by the archiver if one runs
      * @param sample         a segment of {@code sampleTimeline} that {@code restore_command} should find here; 0: none
+     * @param historiesTo    no history file up to this timeline is inherited, because the archive has them
      */
     record TendArchive(Timeline primary, Frontier note, boolean own, boolean gap, long archivedFrom, long archivedTo,
-            long keepsFrom, long archivesBefore, Verdict verdict, String file, Timeline sampleTimeline, long sample)
-            implements Plain {
+            long keepsFrom, long archivesBefore, Verdict verdict, String file, Timeline sampleTimeline, long sample,
+            Timeline historiesTo) implements Plain {
         /** What becomes of the file at which the archiver is stuck, or of all inherited segments with it. */
         public enum Verdict {
             NONE, SET_ASIDE, SET_ALL_ASIDE, GIVE_UP

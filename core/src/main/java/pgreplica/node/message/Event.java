@@ -217,10 +217,11 @@ public sealed interface Event {
      * @param failed        the file of an earlier timeline at which the archiver is stuck; empty: there is none
      * @param failedSegment the number of that file, or 0 if it is no whole segment
      * @param commandRuns   this standby runs {@code archive_command}
+     * @param hasHistories  this primary has no history file left to archive, neither its own nor an inherited one
      */
     record ArchiveSeen(long segmentBytes, boolean always, Timeline primary, Timeline parent, Lsn fork, Frontier noted,
             boolean own, boolean asksForBackup, long backup, long waiting, long held, long archived, String failed,
-            long failedSegment, boolean commandRuns) implements Event {
+            long failedSegment, boolean commandRuns, boolean hasHistories) implements Event {
         public boolean isPrimary() {
             return primary.isAfter(Timeline.NONE);
         }

@@ -70,6 +70,9 @@ public sealed interface PeerMessage {
      */
     record ArchiveIsAt(Frontier frontier, boolean lacksWal) implements PeerMessage {}
 
+    /** The archive has the history files up to this timeline. A command with {@code test ! -f} would refuse them. */
+    record HistoriesArchived(Timeline timeline) implements PeerMessage {}
+
     /** The leader prepares a handover that waits for the receiver's replay. Repeated for as long as it does. */
     record CatchUp() implements PeerMessage {}
 

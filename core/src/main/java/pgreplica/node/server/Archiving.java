@@ -45,6 +45,8 @@ public final class Archiving {
             turn.archive = turn.archive.since(turn.now);
         }
         if (hasSilentPrimary(turn, look)) turn.archive = turn.archive.with(FrozenMap.empty());
+        if (look.hasHistories() && learnOfHistories(turn, look.primary()))
+            for (var node : turn.peers.keySet()) tellOfHistories(turn, node);
         order(turn, look);
         if (!isFirst && !look.isPrimary() && !look.own()) return;
         var word = word(turn, look);
@@ -67,7 +69,20 @@ public final class Archiving {
         for (var frontier : turn.archive.frontiers().values()) {
             if (frontier.ahead() > frontier.to()) turn.send(node, new PeerMessage.ArchiveIsAt(frontier, false));
         }
+        tellOfHistories(turn, node);
         tell(turn, node);
+    }
+
+    /** Returns whether that is news. */
+    public static boolean learnOfHistories(Turn turn, Timeline timeline) {
+        if (!timeline.isAfter(turn.archive.histories())) return false;
+        turn.archive = turn.archive.withHistoriesTo(timeline);
+        return true;
+    }
+
+    private static void tellOfHistories(Turn turn, NodeId node) {
+        if (turn.archive.histories().isAfter(Timeline.NONE) && turn.peer(node).connected())
+            turn.send(node, new PeerMessage.HistoriesArchived(turn.archive.histories()));
     }
 
     private static void tell(Turn turn, NodeId node) {
@@ -159,9 +174,10 @@ public final class Archiving {
         var order = look.isPrimary()
                 ? new TendArchive(look.primary(), note, true, hasGap, known.from(), vouches ? known.to() : 0, 0,
                         offers(turn, look) ? Long.MAX_VALUE : 0, turn.archive.refusal().verdict(), look.failed(),
-                        Timeline.NONE, 0)
+                        Timeline.NONE, 0, turn.archive.histories())
                 : new TendArchive(Timeline.NONE, note, own, hasGap, known.from(), vouches ? known.to() : 0, known.to(),
-                        archivesBefore(turn, known), Verdict.NONE, "", known.timeline(), facts.sample(known));
+                        archivesBefore(turn, known), Verdict.NONE, "", known.timeline(), facts.sample(known),
+                        Timeline.NONE);
         var last = turn.archive.ordered();
         if (last.equals(Optional.of(order)) && look.failed().isEmpty()) return;
         if (look.isPrimary() && hasGap && last.filter(before -> before.gap() && before.own()).isEmpty()) {

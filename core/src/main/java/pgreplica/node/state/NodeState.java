@@ -137,9 +137,9 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
      */
     public record Archived(SortedMap<Timeline, Frontier> frontiers, Optional<ArchiveSeen> seen,
             Optional<TendArchive> ordered, Frontier told, long toldMillis, long heardMillis, long sinceMillis,
-            Refusal refusal, List<NodeId> lacking) {
+            Refusal refusal, List<NodeId> lacking, Timeline histories) {
         public static final Archived NONE = new Archived(FrozenMap.empty(), Optional.empty(), Optional.empty(),
-                Frontier.NONE, 0, 0, 0, Refusal.NONE, List.of());
+                Frontier.NONE, 0, 0, 0, Refusal.NONE, List.of(), Timeline.NONE);
 
         /**
          * The archiver's last failure at an inherited file.
@@ -154,17 +154,17 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
 
         public Archived with(SortedMap<Timeline, Frontier> known) {
             return new Archived(known, seen, ordered, told, toldMillis, heardMillis, sinceMillis, refusal,
-                    lacking);
+                    lacking, histories);
         }
 
         public Archived with(ArchiveSeen look, Refusal last) {
             return new Archived(frontiers, Optional.of(look), ordered, told, toldMillis, heardMillis, sinceMillis, last,
-                    lacking);
+                    lacking, histories);
         }
 
         public Archived with(TendArchive order) {
             return new Archived(frontiers, seen, Optional.of(order), told, toldMillis, heardMillis, sinceMillis,
-                    refusal, lacking);
+                    refusal, lacking, histories);
         }
 
         public Archived with(NodeId node, boolean lacksWal) {
@@ -172,22 +172,28 @@ public record NodeState(Settings settings, Xorshift random, RaftState raft, Clus
             if (lacksWal) nodes.add(node);
             else nodes.remove(node);
             return new Archived(frontiers, seen, ordered, told, toldMillis, heardMillis, sinceMillis, refusal,
-                    List.copyOf(nodes));
+                    List.copyOf(nodes), histories);
+        }
+
+        /** The archive has the history files of all timelines up to this one. */
+        public Archived withHistoriesTo(Timeline timeline) {
+            return new Archived(frontiers, seen, ordered, told, toldMillis, heardMillis, sinceMillis, refusal, lacking,
+                    timeline);
         }
 
         public Archived toldAt(long nowMillis, Frontier frontier) {
             return new Archived(frontiers, seen, ordered, frontier, nowMillis, heardMillis, sinceMillis, refusal,
-                    lacking);
+                    lacking, histories);
         }
 
         public Archived heardAt(long nowMillis) {
             return new Archived(frontiers, seen, ordered, told, toldMillis, nowMillis, sinceMillis, refusal,
-                    lacking);
+                    lacking, histories);
         }
 
         public Archived since(long nowMillis) {
             return new Archived(frontiers, seen, ordered, told, toldMillis, heardMillis, nowMillis, refusal,
-                    lacking);
+                    lacking, histories);
         }
     }
 }
