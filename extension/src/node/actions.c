@@ -183,8 +183,9 @@ restart(PgrLoop *loop, const PgrRestartAction *action)
 			return;
 		}
 	}
+	/* The core wants an immediate restart of a primary that was replaced. */
 	if (pgr_shutdown_has_begun())
-		pgr_shutdown_handed_over();
+		pgr_shutdown_handed_over(action->mode == PGR_RESTART_IMMEDIATE);
 	else
 		plan_restart(loop, mode);
 }
@@ -413,7 +414,7 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 		case PGR_ACTION_GoOnStopping:
 			pgr_wal_for_rewind_keep();
 			pgr_restart_go_on_stopping();
-			pgr_shutdown_handed_over();
+			pgr_shutdown_handed_over(false);
 			break;
 		case PGR_ACTION_ShutDown:
 			pgr_shutdown_begin(action->ShutDown.receiver, action->ShutDown.whole);

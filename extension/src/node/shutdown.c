@@ -118,13 +118,13 @@ pgr_shutdown_is_awaited(void)
 }
 
 void
-pgr_shutdown_handed_over(void)
+pgr_shutdown_handed_over(bool is_replaced)
 {
 	if (!pgr_shutdown_hands_over())
 		return;
 	down.over = true;
-	/* If nobody has tried to take over, the cluster may need this node, and without a replay. */
-	if (!down.is_sealed)
+	/* If nobody has taken over, the cluster may need this node, and without a replay. */
+	if (!is_replaced)
 		down.at = (PgrHandedOver){0};
 	if (down.at.end != InvalidXLogRecPtr)
 		pgr_late_checkpoint_expect(&down.at);

@@ -18,7 +18,7 @@ extern bool pgr_shutdown_hands_over(void);
 extern bool pgr_shutdown_is_awaited(void);
 
 /* The core has finished the handover, or given it up. */
-extern void pgr_shutdown_handed_over(void);
+extern void pgr_shutdown_handed_over(bool is_replaced);
 
 /* The WAL that the successor has flushed, while the shutdown is awaited; otherwise 0. */
 extern XLogRecPtr pgr_shutdown_received(void);

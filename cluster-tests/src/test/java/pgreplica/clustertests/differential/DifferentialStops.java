@@ -9,6 +9,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.regex.Pattern;
 import java.util.concurrent.CompletableFuture;
 
 import org.junit.jupiter.api.Tag;
@@ -230,9 +231,12 @@ class DifferentialStops {
     private static void repairInSingleUserMode(Side side, boolean paused) {
         var name = "single-user mode" + (paused ? " in a pause" : "");
         var primary = side.primary();
+        var standby = side.standby();
         if (paused) side.pauseFailover(true);
         Exec.run(pgCtl(primary, "stop"));
         if (!paused) side.awaitFailover();
+        side.note("the last checkpoint of a primary that is stopped" + (paused ? " in a pause" : "") + ", on a standby",
+                hasLastCheckpoint(standby, primary) ? "there" : "missing");
         side.noteRun(name, primary.command("postgres", "--single", "-D", primary.files().data().toString(), "-c",
                 "config_file=" + primary.files().config(), "postgres"), "insert into t values ('" + name + "')\n");
         side.noteSuccess(name + ", start", pgCtl(primary, "start"));
@@ -240,6 +244,15 @@ class DifferentialStops {
         side.note(name + ", then rows",
                 side.primary().sql("select count(*) from t where what = '" + name + "'").single());
         if (paused) side.pauseFailover(false);
+    }
+
+    /** Without it, a cold copy of the stopped server is no part of the standby's history. */
+    private static boolean hasLastCheckpoint(Node standby, Node stopped) {
+        var control = Exec.run(stopped.command("pg_controldata", stopped.files().data().toString()));
+        var found = Pattern.compile("(?s)Latest checkpoint location: +(\\S+).*?'s TimeLineID: +(\\d+)").matcher(control)
+                .results().findFirst().orElseThrow();
+        return Exec.attempt(standby.command("pg_waldump", "-p", standby.files().data().resolve("pg_wal").toString(),
+                "-t", found.group(2), "-s", found.group(1), "-n", "1")).output().contains("CHECKPOINT_SHUTDOWN");
     }
 
     private static void lowerMaxConnections(Side side) {
