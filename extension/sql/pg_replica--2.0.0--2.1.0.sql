@@ -6,3 +6,28 @@ SET LOCAL search_path = pg_catalog, pg_temp;
 
 -- Its notices and warnings are a part of its answer.
 ALTER FUNCTION pg_replica.connection_string(text) SET client_min_messages = notice;
+
+-- No command appends a column to the result of a function, and a function that a view uses cannot be dropped. Changed in
+-- the catalog, it keeps its grants and views. A view remembers how many columns the function had, and ignores later ones.
+DO $column$
+DECLARE
+    object text;
+BEGIN
+    UPDATE pg_proc SET proargnames = proargnames || 'warm_percent'::text, proargmodes = proargmodes || 'o'::"char",
+        proallargtypes = proallargtypes || 'int'::regtype::oid
+    WHERE oid = 'pg_replica.members()'::regprocedure;
+    -- A dump names a function's columns by position, so the name of a column that follows them goes to the new one.
+    FOR object IN SELECT DISTINCT
+            coalesce(pg_describe_object('pg_class'::regclass, ev_class, 0), pg_describe_object(classid, objid, 0))
+        FROM pg_depend LEFT JOIN pg_rewrite r ON (r.tableoid, r.oid) = (classid, objid)
+        WHERE refclassid = 'pg_proc'::regclass
+            AND CASE WHEN refobjid = 'pg_replica.members()'::regprocedure
+                THEN coalesce(pg_get_ruledef(r.oid), pg_get_function_sqlbody(objid)) END
+                ~ 'members[(][)] WITH ORDINALITY|ROWS FROM[(].*members[(][)]'
+    LOOP
+        RAISE WARNING '% must be created again, or pg_dump and pg_upgrade will not restore it correctly', object USING
+            DETAIL = 'It uses WITH ORDINALITY or ROWS FROM on members(), which has a new column.',
+            HINT = 'Use your original statement. If that lists column aliases, add one for the new column.';
+    END LOOP;
+END
+$column$;

@@ -66,7 +66,8 @@ CREATE FUNCTION pg_replica.members(
     OUT takeover_obstacle text,
     OUT pending_restart text,
     OUT replay_lag_bytes bigint,
-    OUT attention text)
+    OUT attention text,
+    OUT warm_percent int)
 RETURNS SETOF record
 LANGUAGE C VOLATILE PARALLEL RESTRICTED ROWS 5
 AS 'MODULE_PATHNAME', 'pgr_sql_members';

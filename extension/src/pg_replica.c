@@ -56,6 +56,7 @@
 #include "state/wake.h"
 #include "wal/standby_signal.h"
 #include "wal/timeline_history.h"
+#include "warm/warm.h"
 
 PG_MODULE_MAGIC;
 
@@ -196,6 +197,7 @@ _PG_init(void)
 	pgr_sync_init();
 	pgr_failover_slots_init();
 	pgr_http_init();
+	pgr_warm_init();
 
 	previous_shmem_startup = shmem_startup_hook;
 	shmem_startup_hook = shmem_startup;

@@ -354,6 +354,20 @@ typedef RelFileNode PgrRelationFile;
 #define PgrAcquireSlot(name) ReplicationSlotAcquire((name), true)
 #endif
 
+/* What autovacuum goes by, as an array of pointers into a table's statistics; needs utils/pgstat_internal.h. */
+#if PG_VERSION_NUM >= 160000
+#define PgrVacuumCounts(of) \
+	((PgStat_Counter *[]){&(of).live_tuples, &(of).dead_tuples, &(of).ins_since_vacuum, &(of).mod_since_analyze})
+#else
+#define PgrVacuumCounts(of) \
+	((PgStat_Counter *[]){&(of).n_live_tuples, &(of).n_dead_tuples, &(of).inserts_since_vacuum, &(of).changes_since_analyze})
+#endif
+#if PG_VERSION_NUM >= 180000
+#define PgrStatObject(key) ((Oid) (key).objid)
+#else
+#define PgrStatObject(key) ((key).objoid)
+#endif
+
 /*
  * The same in all versions.  utils/pg_locale.h, where it is declared, includes
  * headers of ICU since 16, which the server's development packages do not

@@ -367,6 +367,13 @@ pgr_event_problems_found(PgrWriter *to, const char *rows)
 }
 
 static inline void
+pgr_event_warmth_seen(PgrWriter *to, int percent)
+{
+	pgr_event_begin(to, 90);
+	pgr_put_u32(to, (uint32) percent);
+}
+
+static inline void
 pgr_event_zone_configured(PgrWriter *to, const char *zone)
 {
 	pgr_event_begin(to, 27);

@@ -426,6 +426,7 @@ turn(PgrLoop *loop)
 	pgr_loop_tell_other_cluster(loop);
 	pgr_loop_tell_stream_failure(loop);
 	pgr_loop_tell_problems(loop);
+	pgr_loop_tell_warmth(loop);
 	pgr_loop_tell_zone(loop);
 	tell_wall_clock(loop);
 	pgr_loop_tell_failover_slots(loop);

@@ -23,6 +23,7 @@
 #include "restart/restart.h"
 #include "settings/settings.h"
 #include "state/findings.h"
+#include "warm/warm.h"
 
 #define LOGICAL_SLOTS_EVERY_MS 200
 #define SLOTS_EVERY_MS 10000
@@ -107,6 +108,19 @@ pgr_loop_tell_problems(PgrLoop *loop)
 		return;
 	strlcpy(told, rows, sizeof(told));
 	pgr_event_problems_found(&loop->event, rows);
+	pgr_loop_step(loop);
+}
+
+/* The first time it is told in any case: the other nodes may remember what it was before a restart. */
+void
+pgr_loop_tell_warmth(PgrLoop *loop)
+{
+	static int told = INT_MIN;
+
+	if (loop->broken || pgr_witness || pgr_warm_percent() == told)
+		return;
+	told = pgr_warm_percent();
+	pgr_event_warmth_seen(&loop->event, told);
 	pgr_loop_step(loop);
 }
 

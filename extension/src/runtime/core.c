@@ -14,6 +14,7 @@
 /* exported by NativeEntry.java */
 extern int32_t pgr_java_step(const void *event, int32_t len, void *actions, int32_t capacity);
 extern int32_t pgr_java_rejoin(PgrCoreHost host);
+extern int32_t pgr_java_warm(int32_t round, PgrCoreWarmHost host);
 extern int32_t pgr_java_collect(void);
 extern int64_t pgr_java_headroom(void);
 extern int32_t pgr_java_state(void *out, int32_t capacity);
@@ -125,6 +126,15 @@ pgr_core_rejoin(PgrCoreHost host)
 	int answer = ready();
 
 	return answer != PGR_CORE_OK ? answer : checked(pgr_java_rejoin(host));
+}
+
+/* One round of a child of the warm worker. */
+int
+pgr_core_warm(int round, PgrCoreWarmHost host)
+{
+	int answer = ready();
+
+	return answer != PGR_CORE_OK ? answer : checked(pgr_java_warm(round, host));
 }
 
 int

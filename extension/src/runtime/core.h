@@ -33,6 +33,9 @@
 /* Carries out a call of pgreplica.rejoin, and returns the reply. */
 typedef const void *(*PgrCoreHost)(char *words, int32_t n_words);
 
+/* Carries out a call of pgreplica.warm, and returns the result. */
+typedef int64_t (*PgrCoreWarmHost)(int32_t call, uint8_t *data, int32_t size, int64_t first, int64_t second);
+
 /*
  * After a negative answer of any of them the core is never entered again in
  * this process: every later call gives the same answer.
@@ -45,6 +48,7 @@ typedef const void *(*PgrCoreHost)(char *words, int32_t n_words);
 extern int pgr_core_init(void);
 extern int pgr_core_step(const uint8_t *event, int32_t len, uint8_t *actions, int32_t capacity);
 extern int pgr_core_rejoin(PgrCoreHost host);
+extern int pgr_core_warm(int round, PgrCoreWarmHost host);
 extern int pgr_core_collect(void);
 extern int64_t pgr_core_headroom(void);
 extern int pgr_core_state(uint8_t *out, int32_t capacity);

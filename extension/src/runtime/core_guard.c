@@ -156,6 +156,12 @@ pgr_core_guard_rejoin(PgrCoreHost host, char *problem, size_t size)
 	RETURN_GUARDED(pgr_core_rejoin(host));
 }
 
+int
+pgr_core_guard_warm(int round, PgrCoreWarmHost host, char *problem, size_t size)
+{
+	RETURN_GUARDED(pgr_core_warm(round, host));
+}
+
 int32
 pgr_core_guard_state(uint8 *out, int32 capacity, char *problem, size_t size)
 {

@@ -20,6 +20,9 @@ extern int32 pgr_core_guard_step(const uint8 *event, int32 length, uint8 *action
 /* As pgr_core_rejoin(). */
 extern int pgr_core_guard_rejoin(PgrCoreHost host, char *problem, size_t size);
 
+/* As pgr_core_warm(). */
+extern int pgr_core_guard_warm(int round, PgrCoreWarmHost host, char *problem, size_t size);
+
 /* The length of the state's encoding, or a negative number. */
 extern int32 pgr_core_guard_state(uint8 *out, int32 capacity, char *problem, size_t size);
 

@@ -123,6 +123,12 @@ typedef enum PgrTask
 	PGR_TASK_START_TRIAL = 9
 } PgrTask;
 
+typedef enum PgrWarm
+{
+	PGR_WARM_FILE_PAGES = 131072,
+	PGR_WARM_LIST_BYTES = 16777216
+} PgrWarm;
+
 typedef enum PgrWork
 {
 	PGR_WORK_NONE = 0,

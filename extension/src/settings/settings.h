@@ -79,6 +79,7 @@ extern int pgr_health_check_grace;
 extern int pgr_handover_patience;
 extern bool pgr_announce_handover;
 extern bool pgr_load_balance;
+extern bool pgr_keep_warm;
 extern char *pgr_role_change_command; /* empty: none */
 extern char *pgr_other_cluster;		  /* empty: none */
 extern char *pgr_clone_command;		  /* empty: none */

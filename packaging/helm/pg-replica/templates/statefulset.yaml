@@ -81,6 +81,10 @@ spec:
             {{- end }}
             - {name: PGREPLICA_SECRET, value: /etc/pg_replica/secret}
             - {name: POSTGRES_PASSWORD_FILE, value: /etc/pg_replica/password}
+            # Without a memory limit, a standby warms its cache only within this.
+            - name: PGREPLICA_MEMORY_REQUEST
+              valueFrom:
+                resourceFieldRef: {resource: requests.memory}
             {{- if .Values.application.enabled }}
             - {name: POSTGRES_DB, value: {{ quote .Values.application.database -}} }
             {{- end }}

@@ -77,6 +77,7 @@ public final class HostEventCodec {
             case 25 -> new Event.FailoverSlotsSeen(in.number());
             case 26 -> new Event.Overloaded(in.number());
             case 75 -> new Event.ProblemsFound(in.str());
+            case 90 -> new Event.WarmthSeen(in.u32());
             case 27 -> new Event.ZoneConfigured(in.str());
             case 28 -> new Event.WallClockSet(in.i64());
             case 30 -> new Event.WritesSeen(Words.readLsn(in), in.bool(), in.number(), in.bool());
@@ -439,6 +440,10 @@ public final class HostEventCodec {
             case Event.ProblemsFound(var rows) -> {
                 begin(out, 75, now);
                 out.str(rows);
+            }
+            case Event.WarmthSeen(var percent) -> {
+                begin(out, 90, now);
+                out.u32(percent);
             }
             case Event.ZoneConfigured(var zone) -> {
                 begin(out, 27, now);

@@ -310,6 +310,7 @@ final class StateCodec {
         out.list(reported.backlogs(), StateCodec::writeBacklog);
         out.map(reported.verdicts(), Words::writeNode, VerbMessages::write);
         out.i64(reported.verdictSentMillis());
+        out.map(reported.warmth(), Words::writeNode, ByteWriter::u32);
     }
 
     private static void writeBacklog(ByteWriter out, Reported.Backlog backlog) {

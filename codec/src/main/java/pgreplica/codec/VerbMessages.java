@@ -69,6 +69,7 @@ final class VerbMessages {
                 request(out, NO_ID, "slots_of_others", words);
             }
             case PeerMessage.LogicalSlots(var list) -> request(out, NO_ID, "logical_slots", List.of(list));
+            case PeerMessage.Warmth(var percent) -> request(out, NO_ID, "warmth", List.of(Integer.toString(percent)));
             case PeerMessage.ArchiveIsAt(Frontier(var timeline, var from, var to, var ahead, var backup), var lacks) ->
                 request(out, NO_ID, "archive_is_at", List.of(timeline.toString(), Long.toString(from),
                         Long.toString(to), Long.toString(ahead), Long.toString(backup), lacks ? "lacks" : ""));
@@ -122,6 +123,7 @@ final class VerbMessages {
                 new PeerMessage.Appointments(marks(words), !verb.equals("appointments"));
             case "slots_of_others" -> new PeerMessage.SlotsOfOthers(slots(words));
             case "logical_slots" -> new PeerMessage.LogicalSlots(word(words, 0));
+            case "warmth" -> new PeerMessage.Warmth((int) Words.number(word(words, 0), 10));
             case "archive_is_at" -> new PeerMessage.ArchiveIsAt(new Frontier(Words.timeline(word(words, 0)),
                     Words.number(word(words, 1), 10), Words.number(word(words, 2), 10),
                     Words.number(word(words, 3), 10), Words.number(word(words, 4), 10)), !word(words, 5).isEmpty());

@@ -174,4 +174,11 @@ public final class SharedNumbers {
         /** How long the nodes allow for a primary that was overloaded. */
         int OVERLOAD_REMEMBERED = 600_000;
     }
+
+    /** Limits of the lists that keep a standby warm. */
+    public interface Warm {
+        int LIST_BYTES = 16_777_216;
+        /** The pages of one file, unless PostgreSQL was built with larger segments. Further ones are not listed. */
+        int FILE_PAGES = 131_072;
+    }
 }

@@ -8,7 +8,7 @@ final class Json {
     /** The columns that hold numbers or truth values. All others are texts, whatever they look like. */
     private static final List<String> LITERALS = List.of("id", "term", "timeline", "system_identifier", "priority",
             "lag_bytes", "lag_seconds", "replay_lag_bytes", "last_heard_ms", "fenced", "paused", "follows", "voter",
-            "can_take_over", "current");
+            "can_take_over", "current", "warm_percent");
 
     private final StringBuilder out = new StringBuilder();
 

@@ -100,6 +100,8 @@ final class Metrics {
                 "WAL of the primary that a node has not received.");
         ofMembers("member_replay_lag_bytes", members, "replay_lag_bytes", Numbers::unsigned,
                 "WAL that a node has received and not replayed.");
+        ofMembers("member_warm_ratio", members, "warm_percent", percent -> Numbers.shortSeconds(10 * percent),
+                "The share of the primary's cached pages that a standby has in memory.");
         // Marks the nodes that need an operator if they stay as they are, like the query in docs/monitoring.md.
         begin("member_problem", "Whether a node is not as it should be.");
         for (var row : members.rows()) {

@@ -61,7 +61,7 @@ final class Attention {
                     .filter(before -> before.state() == status.state() && before.reason().equals(status.reason()))
                     .isPresent();
             case PeerMessage.Verdict _, PeerMessage.SlotsOfOthers _, PeerMessage.CommitsEnd _ -> true;
-            case PeerMessage.LogicalSlots _, PeerMessage.ArchiveIsAt _ -> true;
+            case PeerMessage.LogicalSlots _, PeerMessage.ArchiveIsAt _, PeerMessage.Warmth _ -> true;
             default -> false;
         };
     }

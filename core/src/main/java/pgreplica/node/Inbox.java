@@ -27,6 +27,7 @@ import pgreplica.node.message.PeerMessage.NodeStatus;
 import pgreplica.node.message.PeerMessage;
 import pgreplica.node.report.Gossip;
 import pgreplica.node.report.Publisher;
+import pgreplica.node.report.Warmth;
 import pgreplica.node.server.Archiving;
 import pgreplica.node.server.LastCommit;
 import pgreplica.node.server.OwnServer;
@@ -61,6 +62,7 @@ final class Inbox {
         Overloads.tell(turn, node);
         SiteChange.tell(turn, node);
         Archiving.greet(turn, node);
+        Warmth.tell(turn, node);
         Consensus.feed(turn, new Input.Reached(node));
     }
 
@@ -111,6 +113,7 @@ final class Inbox {
                 Publisher.renewChecks(turn);
             }
             case PeerMessage.Verdict verdict -> Publisher.heard(turn, from, verdict);
+            case PeerMessage.Warmth(var percent) -> Warmth.heard(turn, from, percent);
             case PeerMessage.SiteGivenUp() -> SiteChange.giveUp(turn);
             case PeerMessage.CatchUp() -> Preparation.catchUp(turn, from);
             case PeerMessage.ShutsDown() -> Shutdown.heard(turn, from);

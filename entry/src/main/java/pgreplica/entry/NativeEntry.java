@@ -9,10 +9,11 @@ import pgreplica.codec.HttpCodec;
 import pgreplica.codec.Malformed;
 import pgreplica.codec.Session;
 import pgreplica.rejoin.Helper;
+import pgreplica.warm.Round;
 
 /**
- * Where the host calls in: bytes in, bytes out. Only a rewind or clone calls back, and no exception leaves. The C file
- * runtime/core.c wraps these functions into those the host sees.
+ * Where the host calls in: bytes in, bytes out. Only a rewind, a clone and a round of warming call back, and no
+ * exception leaves. The C file runtime/core.c wraps these functions into those the host sees.
  */
 public final class NativeEntry {
     private static final Session SESSION = new Session();
@@ -27,6 +28,7 @@ public final class NativeEntry {
         Function.get(OutputFunction.class, NativeEntry.class, "state");
         Function.get(OutputFunction.class, NativeEntry.class, "failure");
         Function.get(RejoinFunction.class, NativeEntry.class, "rejoin");
+        Function.get(WarmFunction.class, NativeEntry.class, "warm");
         Function.get(CodeFunction.class, NativeEntry.class, "collect");
         Function.get(HeadroomFunction.class, NativeEntry.class, "headroom");
     }
@@ -42,6 +44,10 @@ public final class NativeEntry {
 
     abstract static class RejoinFunction extends Function {
         abstract int call(NativeHost.CallFunction host);
+    }
+
+    abstract static class WarmFunction extends Function {
+        abstract int call(int round, NativeWarmHost.CallFunction host);
     }
 
     abstract static class CodeFunction extends Function {
@@ -73,6 +79,16 @@ public final class NativeEntry {
     static int rejoin(NativeHost.CallFunction host) {
         try {
             return HELPER.attempt(new NativeHost(host)) ? 1 : 0;
+        } catch (Throwable broken) {
+            return failed(Core.INVARIANT_BROKEN, broken);
+        }
+    }
+
+    @Export(name = "pgr_java_warm")
+    static int warm(int round, NativeWarmHost.CallFunction host) {
+        try {
+            Round.values()[round].run(new NativeWarmHost(host));
+            return Core.OK;
         } catch (Throwable broken) {
             return failed(Core.INVARIANT_BROKEN, broken);
         }

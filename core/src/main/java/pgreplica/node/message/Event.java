@@ -93,6 +93,9 @@ public sealed interface Event {
     /** The rows in which {@code check()} finds a problem here, as one text; empty until this is told. */
     record ProblemsFound(String rows) implements Event {}
 
+    /** How many of the primary's pages this standby has in memory; below 0 if that is not known. */
+    record WarmthSeen(int percent) implements Event {}
+
     /** The setting {@code pg_replica.zone}; empty until this is told. */
     record ZoneConfigured(String zone) implements Event {}
 

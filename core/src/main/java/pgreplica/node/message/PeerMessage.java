@@ -64,6 +64,9 @@ public sealed interface PeerMessage {
     /** The primary's {@link Event.LogicalSlotsSeen}. */
     record LogicalSlots(String list) implements PeerMessage {}
 
+    /** The sender's {@link Event.WarmthSeen}. Sent on each new connection, and at each change. */
+    record Warmth(int percent) implements PeerMessage {}
+
     /**
      * How far the WAL archive has come. A primary repeats it, and so does a former one that has files left. A standby
      * answers its primary, and says whether it lacks WAL that the archive still needs.

@@ -172,7 +172,7 @@ public final class Publisher {
                 List.of("node", "role", "state", "address", "timeline", "received_lsn", "replayed_lsn", "lag_bytes",
                         "lag_seconds", "last_heard_ms", "version", "voter", "priority", "reason",
                         "can_take_over", "takeover_obstacle", "pending_restart", "replay_lag_bytes", "attention",
-                        "zone"),
+                        "zone", "warm_percent"),
                 judged(turn, rows));
     }
 
@@ -193,6 +193,8 @@ public final class Publisher {
             row.add(Overview.attention(turn, node, member.getLast(), verdict.notes().getOrDefault(node, "")));
             // Only the HTTP port shows the zone: the SQL function is released, and gets no more columns.
             row.add(Candidates.zoneOf(turn, node));
+            int warmth = turn.reported.warmth().getOrDefault(node, -1);
+            row.add(warmth < 0 || primary || !Membership.answers(turn, node) ? "" : Integer.toString(warmth));
             judged.add(List.copyOf(row));
         }
         return List.copyOf(judged);

@@ -21,12 +21,14 @@ import pgreplica.node.message.PeerMessage.Verdict;
  * @param readersUntilMillis  the deadline of the last {@code KeepReaders}
  * @param verdicts            this node's last one, and those that other nodes have sent
  * @param verdictSentMillis   when this node's was last sent; 0: it has changed since
+ * @param warmth              the percent that this node and the others have told last
  */
 public record Reported(Optional<NodeStatus> status, long statusAtMillis, Optional<Moving> moving, long publishAtMillis,
         Optional<Settled> settled, long degradedSinceMillis, Departure departure, long departedAtMillis,
-        long readersUntilMillis, List<Backlog> backlogs, SortedMap<NodeId, Verdict> verdicts, long verdictSentMillis) {
+        long readersUntilMillis, List<Backlog> backlogs, SortedMap<NodeId, Verdict> verdicts, long verdictSentMillis,
+        SortedMap<NodeId, Integer> warmth) {
     public static final Reported NONE = new Reported(Optional.empty(), 0, Optional.empty(), 0, Optional.empty(), 0,
-            Departure.NONE, 0, 0, List.of(), FrozenMap.empty(), 0);
+            Departure.NONE, 0, 0, List.of(), FrozenMap.empty(), 0, FrozenMap.empty());
 
     /** A streaming standby has had WAL to replay since this time, and has stayed at {@code replayed}. */
     public record Backlog(NodeId node, Lsn replayed, long sinceMillis) {}
@@ -41,41 +43,48 @@ public record Reported(Optional<NodeStatus> status, long statusAtMillis, Optiona
 
     public Reported withStatus(Optional<NodeStatus> sent, long atMillis) {
         return new Reported(sent, atMillis, moving, publishAtMillis, settled, degradedSinceMillis, departure,
-                departedAtMillis, readersUntilMillis, backlogs, verdicts, verdictSentMillis);
+                departedAtMillis, readersUntilMillis, backlogs, verdicts, verdictSentMillis, warmth);
     }
 
     public Reported withMoving(Optional<Moving> published, long nextAtMillis) {
         return new Reported(status, statusAtMillis, published, nextAtMillis, settled, degradedSinceMillis, departure,
-                departedAtMillis, readersUntilMillis, backlogs, verdicts, verdictSentMillis);
+                departedAtMillis, readersUntilMillis, backlogs, verdicts, verdictSentMillis, warmth);
     }
 
     public Reported withSettled(Optional<Settled> published) {
         return new Reported(status, statusAtMillis, moving, publishAtMillis, published, degradedSinceMillis, departure,
-                departedAtMillis, readersUntilMillis, backlogs, verdicts, verdictSentMillis);
+                departedAtMillis, readersUntilMillis, backlogs, verdicts, verdictSentMillis, warmth);
     }
 
     public Reported withDeparture(Departure known, long atMillis) {
         return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, degradedSinceMillis, known,
-                atMillis, readersUntilMillis, backlogs, verdicts, verdictSentMillis);
+                atMillis, readersUntilMillis, backlogs, verdicts, verdictSentMillis, warmth);
     }
 
     public Reported withReadersUntil(long millis) {
         return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, degradedSinceMillis, departure,
-                departedAtMillis, millis, backlogs, verdicts, verdictSentMillis);
+                departedAtMillis, millis, backlogs, verdicts, verdictSentMillis, warmth);
     }
 
     public Reported withBacklogs(List<Backlog> seen) {
         return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, degradedSinceMillis, departure,
-                departedAtMillis, readersUntilMillis, seen, verdicts, verdictSentMillis);
+                departedAtMillis, readersUntilMillis, seen, verdicts, verdictSentMillis, warmth);
     }
 
     public Reported withVerdict(NodeId node, Verdict verdict, long sentMillis) {
         return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, degradedSinceMillis, departure,
-                departedAtMillis, readersUntilMillis, backlogs, FrozenMap.with(verdicts, node, verdict), sentMillis);
+                departedAtMillis, readersUntilMillis, backlogs, FrozenMap.with(verdicts, node, verdict), sentMillis,
+                warmth);
     }
 
     public Reported withDegradedSince(long millis) {
         return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, millis, departure,
-                departedAtMillis, readersUntilMillis, backlogs, verdicts, verdictSentMillis);
+                departedAtMillis, readersUntilMillis, backlogs, verdicts, verdictSentMillis, warmth);
+    }
+
+    public Reported withWarmth(NodeId node, int percent) {
+        return new Reported(status, statusAtMillis, moving, publishAtMillis, settled, degradedSinceMillis, departure,
+                departedAtMillis, readersUntilMillis, backlogs, verdicts, verdictSentMillis,
+                FrozenMap.with(warmth, node, percent));
     }
 }

@@ -14,8 +14,8 @@ import pgreplica.rejoin.Call;
 class HostLayersTest {
     /** The first are the files beside the folders. */
     private static final List<String> FROM_THE_TOP = List.of("", "sql", "install", "check", "shared_settings", "http",
-            "node", "sender", "receiver", "rejoin", "assistant", "remote", "peers", "restart", "fence", "state",
-            "wal", "settings", "runtime", "base");
+            "node", "warm", "sender", "receiver", "rejoin", "assistant", "remote", "peers", "restart", "fence",
+            "state", "wal", "settings", "runtime", "base");
 
     private final HostSources host = HostSources.in(Path.of("../extension/src"));
 
