@@ -13,18 +13,18 @@ differential() {
     for argument in "$@"; do
         case $argument in
             server | suites | pg_ctl | promotion | commands | tools | pgbackrest | debian | extensions | slots | \
-                standbys | failover | shutdown | reload | disk | busy | busy-short | cassert)
+                standbys | failover | shutdown | reload | disk | counters | busy | busy-short | cassert)
                 parts+=("$argument")
                 ;;
             --pg | --pg=* | [1-9]*) ;;
             *) die "differential does not know \"$argument\". It takes: [--pg VERSIONS]" \
                 "[server|suites|pg_ctl|promotion|commands|tools|pgbackrest|debian|extensions|slots|" \
-                "standbys|failover|shutdown|reload|disk|busy|busy-short|cassert...]" ;;
+                "standbys|failover|shutdown|reload|disk|counters|busy|busy-short|cassert...]" ;;
         esac
     done
     [ ${#parts[@]} != 0 ] ||
         parts=(server pg_ctl promotion shutdown reload standbys failover commands tools pgbackrest debian extensions
-            slots disk busy suites)
+            slots disk counters busy suites)
     versions=$(versions_in "$@")
     for version in ${versions:-$OWN}; do
         for part in "${parts[@]}"; do
@@ -45,6 +45,7 @@ differential_part() {
         reload) test=DifferentialReload ;;
         standbys) test=DifferentialStandbys ;;
         failover) test=DifferentialFailover ;;
+        counters) test=DifferentialCounters ;;
         commands) test=DifferentialCommands#commandsAreTreatedAsThePageSays ;;
         disk) test=DifferentialCommands#aFailingArchiveIsTreatedAsThePageSays ;;
         slots)

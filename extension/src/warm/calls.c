@@ -27,16 +27,16 @@
 #include "warm/warm.h"
 
 /* A buffer's tag, or with the segment in place of the block, the name of a file. */
-typedef struct Name
+typedef struct Tag
 {
 	uint32 tablespace, database, relation, fork, block;
-} Name;
+} Tag;
 
-StaticAssertDecl(sizeof(Name) == sizeof(BufferTag), "a buffer's tag has five numbers");
+StaticAssertDecl(sizeof(Tag) == sizeof(BufferTag), "a buffer's tag has five numbers");
 
 typedef struct Buffered
 {
-	Name name;
+	Tag name;
 	Bitmapset *pages[2]; /* used seldom, used often */
 } Buffered;
 
@@ -71,13 +71,13 @@ pgr_warm_store(const char *path, const StringInfoData *list)
 static int
 scan_buffers(uint32 often)
 {
-	HASHCTL sizes = {.keysize = sizeof(Name), .entrysize = sizeof(Buffered)};
+	HASHCTL sizes = {.keysize = sizeof(Tag), .entrysize = sizeof(Buffered)};
 	HTAB *files = hash_create("pg_replica buffered files", 256, &sizes, HASH_ELEM | HASH_BLOBS);
 
 	for (int i = 0; i < NBuffers; i++)
 	{
 		uint64 state = GetBufferDescriptor(i)->state.value;
-		Name name;
+		Tag name;
 		uint32 page;
 		Buffered *entry;
 		Bitmapset **set;
@@ -104,7 +104,7 @@ scan_buffers(uint32 often)
 static void
 write_name(const Buffered *entry, uint8 *out)
 {
-	const Name *name = &entry->name;
+	const Tag *name = &entry->name;
 	uint32 numbers[] = {name->tablespace, name->database, name->relation, name->fork, name->block};
 
 	for (size_t i = 0; i < lengthof(numbers); i++)
@@ -126,7 +126,7 @@ mark_buffered(const Buffered *entry, uint8 *marks)
 static void
 open_file(const uint8 *in)
 {
-	Name name = {pgr_load_u32(in), pgr_load_u32(in + 4), pgr_load_u32(in + 8), pgr_load_u32(in + 12),
+	Tag name = {pgr_load_u32(in), pgr_load_u32(in + 4), pgr_load_u32(in + 8), pgr_load_u32(in + 12),
 				 pgr_load_u32(in + 16)};
 	const char *fork = name.fork == FSM_FORKNUM ? "_fsm" : name.fork == VISIBILITYMAP_FORKNUM ? "_vm" : "";
 	char directory[MAXPGPATH] = "global";

@@ -11,6 +11,7 @@
 
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
+#include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
 #include "replication/walreceiver.h"
@@ -210,6 +211,20 @@ wants_pages(void)
 	return pgr_keep_warm && pgr_priority > 0 && (direct == NULL || strcasestr(direct, "data") == NULL);
 }
 
+/* A child, or an election that this standby may win, needs a look each second. */
+static long
+pause_ms(int64 now)
+{
+	int64 pause = RecoveryInProgress() && !pgr_gate_is_open() ? SECOND : 5 * SECOND;
+
+	for (size_t i = 0; i < lengthof(tasks); i++)
+		if (tasks[i].child.pid > 0)
+			pause = SECOND;
+		else if (pgr_warm->slots[tasks[i].due] > now)
+			pause = Min(pause, pgr_warm->slots[tasks[i].due] - now);
+	return pause / 1000 + 1;
+}
+
 static void
 turn(int64 now)
 {
@@ -278,7 +293,7 @@ pgr_warm_main(Datum argument)
 		}
 		turn(pgr_now_ns() / 1000);
 		MemoryContextReset(of_turn);
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 1000, PG_WAIT_EXTENSION);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, pause_ms(pgr_now_ns() / 1000), PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);
 	}
 	/* After status 0 the postmaster would never start this worker again. */

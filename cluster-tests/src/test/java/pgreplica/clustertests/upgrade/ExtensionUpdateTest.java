@@ -205,7 +205,9 @@ class ExtensionUpdateTest {
                 create view plain as select * from pg_replica.members(), abs(1) with ordinality""");
         try (var session = Session.open(node.superuser("updated"), LIMIT)) {
             session.query(UPDATE, LIMIT);
-            assertThat(session.notices()).hasSize(3).asString().contains("view public.numbered must be created again",
+            // Two updates add columns to members(), and each warns of its view.
+            assertThat(session.notices()).filteredOn(notice -> notice.contains("public.numbered")).hasSize(2);
+            assertThat(session.notices()).hasSize(4).asString().contains("view public.numbered must be created again",
                     "materialized view public.paired", "function public.latest()");
             assertThat(sql("select n from numbered")).containsExactly("2");
             var dumped = "select 'select n from (' || rtrim(pg_get_viewdef('numbered'), ';') || ') restored'";

@@ -22,7 +22,8 @@ import pgreplica.harness.run.ProcessTable;
  * memory at rest, and CPU and wake-ups over a stated time.
  */
 public final class FootprintBench {
-    private static final List<String> OURS = List.of("pg_replica node", "pg_replica assistant", "pg_replica watchdog");
+    private static final List<String> OURS = List.of("pg_replica node", "pg_replica assistant", "pg_replica watchdog",
+            "pg_replica warm");
     private static final List<String> IDLE = List.of("bench empty", "bench waking", "bench talking");
 
     /** The resources that one process had used when it was looked at. */

@@ -25,6 +25,7 @@ import pgreplica.harness.bench.StallsBench;
 import pgreplica.harness.bench.Storage;
 import pgreplica.harness.bench.StandbyBench;
 import pgreplica.harness.bench.TokenBench;
+import pgreplica.harness.bench.WarmBench;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
@@ -36,7 +37,7 @@ import picocli.CommandLine.Spec;
         subcommands = {BenchCommand.Failover.class, BenchCommand.Rejoin.class, BenchCommand.Footprint.class,
                 BenchCommand.Overhead.class, BenchCommand.Handover.class, BenchCommand.Pause.class,
                 BenchCommand.Commit.class, BenchCommand.Token.class, BenchCommand.Readers.class,
-                BenchCommand.Stalls.class,
+                BenchCommand.Stalls.class, BenchCommand.Warm.class,
                 BenchCommand.Large.class, BenchCommand.Busy.class, BenchCommand.Calls.class})
 public final class BenchCommand {
 
@@ -371,6 +372,33 @@ public final class BenchCommand {
         @Override
         Report measure() {
             return ReadersBench.run(starts, pairs, beside, control, version);
+        }
+    }
+
+    @Command(name = "warm", mixinStandardHelpOptions = true,
+            description = "An application's throughput in each second after a change of the primary, and the cost.")
+    static final class Warm extends Measurement {
+        @Option(names = "--case", split = ",", defaultValue = "crash,switchover",
+                description = "${COMPLETION-CANDIDATES}")
+        private List<WarmBench.Case> cases;
+
+        @Option(names = "--data", paramLabel = "SIZE", split = ",", defaultValue = "32MB,128MB",
+                converter = Megabytes.class, description = "the hot pages; for lists, shared_buffers")
+        private List<Long> megabytes;
+
+        @Option(names = "--runs", paramLabel = "N", defaultValue = "3")
+        private int runs;
+
+        @Option(names = "--seconds", paramLabel = "N", defaultValue = "10", description = "how long a run is watched")
+        private int seconds;
+
+        @Option(names = "--beside", paramLabel = "BUILD",
+                description = "the folder build of another release, whose cluster is measured at the same time")
+        private Path beside;
+
+        @Override
+        Report measure() {
+            return new WarmBench(version, Optional.ofNullable(beside), seconds).run(cases, megabytes, runs);
         }
     }
 
