@@ -7,7 +7,7 @@ set -euo pipefail
 work=$1 generated=$2 inputs=$3 seconds=$4
 shift 4
 targets=("$@")
-[ ${#targets[@]} -gt 0 ] || targets=(frame handshake tls http actions files events)
+[ ${#targets[@]} -gt 0 ] || targets=(frame handshake tls http actions files events pages)
 cd "$(dirname "$0")"
 PG_CONFIG=${PG_CONFIG:-pg_config}
 CLANG=${CLANG:-clang}
@@ -59,6 +59,10 @@ build() {
         events)
             core_object
             set -- events.c "${with_core[@]}"
+            ;;
+        pages)
+            core_object
+            set -- pages.c "${with_core[@]}"
             ;;
         *)
             echo "no target $target" >&2

@@ -54,7 +54,7 @@ final class Room {
 
     /** Kubernetes evicts those pods first that use more than they have requested, and counts used files as memory. */
     private long request() {
-        boolean isPod = !ask(Call.VARIABLE, "KUBERNETES_SERVICE_HOST").isBlank();
+        boolean isPod = !ask(Call.VARIABLE, "KUBERNETES_SERVICE_HOST").trim().isEmpty();
         return number(ask(Call.VARIABLE, "PGREPLICA_MEMORY_REQUEST"), isPod ? 0 : NO_LIMIT);
     }
 

@@ -96,6 +96,7 @@ class WarmCacheTest {
         try (var cluster = nodes().layout(Layout.named("priority-0")).create()) {
             var page = HealthPorts.give(cluster).getFirst();
             cluster.startAll();
+            cluster.awaitWhole().prepareLedger();
             var primary = cluster.awaitWhole().awaitPrimary();
             var never = cluster.voters().getLast();
             var standby = cluster.others(primary).getFirst();

@@ -32,11 +32,13 @@ final class Offenders {
                 Map.entry("regular expression", List.of(Regex.class, Split.class)),
                 Map.entry("charset", List.of(Bytes.class)),
                 Map.entry("letter case", List.of(Case.class)),
+                Map.entry("isBlank", List.of(Blank.class)),
                 Map.entry("stream", List.of(Stream.class)),
                 Map.entry("assert", List.of(Assert.class)),
                 Map.entry("outside world", List.of(Print.class, Reading.class)));
     }
 
+    static final class Blank { boolean of(String s) { return s.isBlank(); } }
     static final class Clone { byte[] of(byte[] b) { return b.clone(); } }
 
     static final class Hash { int of(Object o) { return o.hashCode(); } }

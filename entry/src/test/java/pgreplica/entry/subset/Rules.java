@@ -76,6 +76,8 @@ final class Rules {
                     || isCall(use, "java/lang/String", "toLowerCase")
                     || isCall(use, "java/lang/String", "regionMatches"),
                     "map ASCII letters in a loop"),
+            new Rule("isBlank", use -> isCall(use, "java/lang/String", "isBlank"),
+                    "use trim().isEmpty(): in C a line break is not blank"),
             new Rule("stream", use -> isTypeBelow(use, "java/util/stream/"), "write a loop"),
             new Rule("assert", use -> isCall(use, "java/lang/Class", "desiredAssertionStatus"),
                     "use pgreplica.base.Invariant.check: assert is off on the JVM and on in C"),
