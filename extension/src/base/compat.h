@@ -359,8 +359,9 @@ typedef RelFileNode PgrRelationFile;
 #define PgrVacuumCounts(of) \
 	((PgStat_Counter *[]){&(of).live_tuples, &(of).dead_tuples, &(of).ins_since_vacuum, &(of).mod_since_analyze})
 #else
-#define PgrVacuumCounts(of) \
-	((PgStat_Counter *[]){&(of).n_live_tuples, &(of).n_dead_tuples, &(of).inserts_since_vacuum, &(of).changes_since_analyze})
+#define PgrVacuumCounts(of)                                                                     \
+	((PgStat_Counter *[]){&(of).n_live_tuples, &(of).n_dead_tuples, &(of).inserts_since_vacuum, \
+						  &(of).changes_since_analyze})
 #endif
 #if PG_VERSION_NUM >= 180000
 #define PgrStatObject(key) ((Oid) (key).objid)

@@ -127,7 +127,7 @@ static void
 open_file(const uint8 *in)
 {
 	Tag name = {pgr_load_u32(in), pgr_load_u32(in + 4), pgr_load_u32(in + 8), pgr_load_u32(in + 12),
-				 pgr_load_u32(in + 16)};
+				pgr_load_u32(in + 16)};
 	const char *fork = name.fork == FSM_FORKNUM ? "_fsm" : name.fork == VISIBILITYMAP_FORKNUM ? "_vm" : "";
 	char directory[MAXPGPATH] = "global";
 

@@ -1,6 +1,7 @@
 /*
  * warm/counters.c
- *		The counters by which autovacuum chooses its tables.  PostgreSQL neither replicates them nor keeps them in a crash.
+ *		The counters by which autovacuum chooses its tables.  PostgreSQL neither replicates them nor keeps them in a
+ *crash.
  *
  * Each node has the latest list that it knows in a file: a primary its own, a standby the primary's.
  */

@@ -122,12 +122,13 @@ run_child(PgrWarmRound round, const char *conninfo, StringInfo list, int64 spent
 		pgr_warm_detach();
 	/* On a slow disk this child outlives the postmaster, and the next start must not wait for it. */
 	(void) close(pgr_data_lock_fd);
-	(void) setpriority(PRIO_PROCESS, 0, 19);
 	set_ps_display(titles[round]);
 	if (conninfo[0] != '\0' && !fetch(conninfo, of_counters ? PGR_WARM_COUNTERS : PGR_WARM_PAGES, list))
 		return false;
 	if (of_counters)
 		keep_counters(list);
+	if (round == WARM_LOAD_PAGES)
+		(void) setpriority(PRIO_PROCESS, 0, 19);
 	return pgr_warm_run(round, list, spent_us);
 }
 
@@ -293,7 +294,8 @@ pgr_warm_main(Datum argument)
 		}
 		turn(pgr_now_ns() / 1000);
 		MemoryContextReset(of_turn);
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, pause_ms(pgr_now_ns() / 1000), PG_WAIT_EXTENSION);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, pause_ms(pgr_now_ns() / 1000),
+						 PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);
 	}
 	/* After status 0 the postmaster would never start this worker again. */

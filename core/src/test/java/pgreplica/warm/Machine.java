@@ -75,13 +75,20 @@ final class Machine implements Host {
     public long call(Call call, byte[] data, long first, long second) {
         return switch (call) {
             case RECALL -> slots[(int) first];
-            case NOTE -> slots[(int) first] = second;
+            case NOTE -> {
+                slots[(int) first] = second;
+                yield 0;
+            }
             case NOW -> now;
             case CPU -> cpu;
             case SLEEP -> now += first;
-            case TEXT, VARIABLE -> copy(texts.getOrDefault(new String(data, StandardCharsets.US_ASCII).split("\0")[0], "")
-                    .getBytes(StandardCharsets.US_ASCII), data);
-            case SCAN -> (scanned = List.copyOf(files.keySet())).size();
+            case TEXT, VARIABLE ->
+                copy(texts.getOrDefault(new String(data, StandardCharsets.US_ASCII).split("\0")[0], "")
+                        .getBytes(StandardCharsets.US_ASCII), data);
+            case SCAN -> {
+                scanned = List.copyOf(files.keySet());
+                yield scanned.size();
+            }
             case NAME -> copy(name(scanned.get((int) first)), data);
             case BUFFERED -> buffered(files.get(scanned.get((int) first)), data);
             case APPEND -> {
@@ -96,7 +103,8 @@ final class Machine implements Host {
             case FETCHED -> copy(list, data);
             case OPEN -> {
                 assertThat(ByteBuffer.wrap(data).getInt(12)).as("the fork").isBetween(0, 2);
-                open = files.get(openRelation = ByteBuffer.wrap(data).getInt(8));
+                openRelation = ByteBuffer.wrap(data).getInt(8);
+                open = files.get(openRelation);
                 yield 0;
             }
             case CACHED -> cached(data);

@@ -80,7 +80,8 @@ class WarmCacheTest {
     private static void awaitWarmth(Node asked, Node standby, String condition) {
         Await.condition(standby + ": warm_percent " + condition, LIMIT, () -> asked.sql("select count(*) from"
                 + " pg_replica.members() where node = '" + standby + "' and warm_percent " + condition).single()
-                .equals("1"), () -> asked.sql("select node, warm_percent from pg_replica.members()") + standby.describe());
+                .equals("1"),
+                () -> asked.sql("select node, warm_percent from pg_replica.members()") + standby.describe());
     }
 
     private static void awaitCached(Node primary, String read, Node standby, String... files) {
@@ -205,11 +206,13 @@ class WarmCacheTest {
                 return frozen.size() == 1;
             }, primary::describe);
             var list = ByteBuffer.allocate(17 << 20).put((byte) 1);
-            list.putInt(1663).putInt(Integer.parseInt(goods.split("/")[1])).putInt(Integer.parseInt(goods.split("/")[2]))
+            list.putInt(1663).putInt(Integer.parseInt(goods.split("/")[1]))
+                    .putInt(Integer.parseInt(goods.split("/")[2]))
                     .putLong(0).put(new byte[] {20, 7, 0});
             var runs = new byte[1000];
             Arrays.fill(runs, (byte) 7);
-            while (list.remaining() > 2000) list.putInt(-1).putInt(-1).putInt(-1).putInt(2).putInt(-1).put(runs).put((byte) 0);
+            while (list.remaining() > 2000)
+                list.putInt(-1).putInt(-1).putInt(-1).putInt(2).putInt(-1).put(runs).put((byte) 0);
             Files.write(list(primary), list.array());
             Files.write(Debts.list(primary), list.array());
             reboot(standby, primary);

@@ -39,6 +39,7 @@ final class Offenders {
     }
 
     static final class Blank { boolean of(String s) { return s.isBlank(); } }
+
     static final class Clone { byte[] of(byte[] b) { return b.clone(); } }
 
     static final class Hash { int of(Object o) { return o.hashCode(); } }

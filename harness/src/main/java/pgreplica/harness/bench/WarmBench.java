@@ -20,7 +20,9 @@ import pgreplica.harness.run.Exec;
 import pgreplica.harness.run.PageCache;
 import pgreplica.harness.run.ProcessTable;
 
-/** What it gives an application that standbys are kept warm, and what that costs. Another build runs at the same time. */
+/**
+ * What it gives an application that standbys are kept warm, and what that costs. Another build runs at the same time.
+ */
 public final class WarmBench {
     public enum Case {
         crash, switchover,
