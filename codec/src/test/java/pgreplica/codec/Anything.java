@@ -67,7 +67,7 @@ final class Anything {
         if (type instanceof ParameterizedType generic) return container(generic);
         var wanted = FILLED_WITH.getOrDefault((Class<?>) type, (Class<?>) type);
         if (wanted == long.class || wanted == Long.class) return number();
-        if (wanted == int.class) return random.nextInt(Integer.MAX_VALUE);
+        if (wanted == int.class || wanted == Integer.class) return random.nextInt(Integer.MAX_VALUE);
         if (wanted == boolean.class || wanted == Boolean.class) return random.nextBoolean();
         if (wanted == String.class) return text();
         if (wanted == byte[].class) return bytes();

@@ -62,6 +62,26 @@ class SecondSiteTest {
         }
     }
 
+    /** The standby of the first site is the control: it logs in three times meanwhile. */
+    @Test
+    @Tag("turn")
+    void theSecondSiteIsNotKeptWarm() throws IOException {
+        try (var first = Cluster.of(2).set("log_connections", "on").start();
+                var second = found(Cluster.of(2).set("log_connections", "on"))) {
+            name(second, "host=a1,a2,a3", first);
+            follow("Start the standby cluster", 0, second);
+            awaitFollowing(second, first);
+            var primary = first.awaitPrimary();
+            var marks = second.nodes().stream().collect(Collectors.toMap(node -> node, Node::logMark));
+            var login = "application_name=pg_replica_warm";
+            long mark = primary.logMark();
+            Await.condition("three logins", LIMIT, () -> primary.logSince(mark).split(login).length > 3,
+                    primary::describe);
+            marks.forEach((node, since) -> assertThat(node.logSince(since)).doesNotContain(login));
+            assertThat(count(second.nodes(), "select count(warm_percent) from pg_replica.members()")).isZero();
+        }
+    }
+
     /** PostgreSQL lets nobody drop a synchronized slot on a standby, and its catalog_xmin reaches the other site. */
     @Test
     @Guards(P11)

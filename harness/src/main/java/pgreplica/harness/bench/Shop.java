@@ -28,7 +28,8 @@ final class Shop implements AutoCloseable {
     record Done(Node node, long atNanos, double millis, boolean wrote) {}
 
     private final Cluster cluster;
-    private final List<String> hot;
+    final List<String> hot;
+    final List<String> cold;
     private final Queue<Done> done = new ConcurrentLinkedQueue<>();
     private final List<Thread> clients = new ArrayList<>();
     private volatile Node primary;
@@ -46,6 +47,7 @@ final class Shop implements AutoCloseable {
                 "vacuum (freeze, analyze) goods", "checkpoint"))
             primary.sql("app", sql, Duration.ofMinutes(30));
         hot = primary.sql("app", "select id from goods where " + HOT).column(0);
+        cold = primary.sql("app", "select id from goods where not " + HOT).column(0);
     }
 
     void open() {
@@ -56,9 +58,9 @@ final class Shop implements AutoCloseable {
     }
 
     /** Twice, so that the pages count as used. */
-    void readAllHotRows(Node node) {
+    static void readAll(Node node, List<String> rows) {
         for (int i = 0; i < 2; i++)
-            node.sql("app", "select max(repeat) from goods where id = any ('{" + String.join(",", hot) + "}')", LIMIT);
+            node.sql("app", "select max(repeat) from goods where id = any ('{" + String.join(",", rows) + "}')", LIMIT);
     }
 
     List<Done> between(long fromNanos, long toNanos) {
@@ -74,7 +76,7 @@ final class Shop implements AutoCloseable {
                 for (int i = number; open && session.acceptsWrites(); i++) {
                     LockSupport.parkNanos(turn - System.nanoTime());
                     long began = System.nanoTime();
-                    session.query(i % 5 == 0 ? "insert into orders values (1)" : read(random), LIMIT);
+                    session.query(i % 5 == 0 ? "insert into orders values (1)" : read(random, hot), LIMIT);
                     done.add(new Done(node, System.nanoTime(), (System.nanoTime() - began) / 1e6, i % 5 == 0));
                     // What could not be sent in time is given up, so the clients never catch up in a burst.
                     turn = Math.max(turn + PAUSE_NANOS, System.nanoTime());
@@ -92,8 +94,8 @@ final class Shop implements AutoCloseable {
         if (primary == failed) primary = nodes.get((nodes.indexOf(failed) + 1) % nodes.size());
     }
 
-    private String read(Random random) {
-        return LongStream.range(0, 25).mapToObj(_ -> hot.get(random.nextInt(hot.size())))
+    static String read(Random random, List<String> rows) {
+        return LongStream.range(0, 25).mapToObj(_ -> rows.get(random.nextInt(rows.size())))
                 .collect(Collectors.joining(",", "select max(repeat) from goods where id = any ('{", "}')"));
     }
 

@@ -1,5 +1,6 @@
 package pgreplica.harness.bench;
 
+import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -7,6 +8,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
@@ -14,11 +16,15 @@ import java.util.stream.IntStream;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.ClusterBuilder;
+import pgreplica.harness.HarnessException;
 import pgreplica.harness.Layout;
 import pgreplica.harness.Node;
+import pgreplica.harness.run.Cgroups;
 import pgreplica.harness.run.Exec;
 import pgreplica.harness.run.PageCache;
 import pgreplica.harness.run.ProcessTable;
+import pgreplica.harness.wire.Session;
+import pgreplica.harness.wire.SqlFailure;
 
 /**
  * What it gives an application that standbys are kept warm, and what that costs. Another build runs at the same time.
@@ -26,6 +32,8 @@ import pgreplica.harness.run.ProcessTable;
 public final class WarmBench {
     public enum Case {
         crash, switchover,
+        /** A standby's own readers, in a cgroup that has room for their pages, but not also for the primary's. */
+        readers,
         /** The CPU time of the lists, on a primary whose shared buffers are full. */
         lists,
         /** CPU time and memory of all workers with their children, when no client has come for two minutes. */
@@ -36,6 +44,7 @@ public final class WarmBench {
     /** A sixth of a usual cloud volume. The application reads four times as many pages in a second. */
     private static final int IOPS = 500;
     private static final int CALM_SECONDS = 4;
+    private static final int BUFFERS_MEGABYTES = 64;
     private static final Duration LIMIT = Duration.ofMinutes(30);
 
     private record Site(String name, Cluster cluster, Shop shop) {}
@@ -53,7 +62,7 @@ public final class WarmBench {
     }
 
     public Report run(List<Case> cases, List<Long> megabytes, int runs) {
-        var changes = cases.stream().filter(it -> it == Case.crash || it == Case.switchover).toList();
+        var changes = cases.stream().filter(it -> it != Case.lists && it != Case.idle).toList();
         for (long size : megabytes) {
             if (!changes.isEmpty()) changes(changes, size, runs);
             if (cases.contains(Case.lists)) lists(size, runs);
@@ -74,7 +83,7 @@ public final class WarmBench {
     }
 
     private Cluster shopNodes(Optional<Path> build) {
-        return nodes(3, build).ownVolumes().set("shared_buffers", "64MB").set("allow_in_place_tablespaces", "on")
+        return nodes(3, build).ownVolumes().set("shared_buffers", BUFFERS_MEGABYTES + "MB").set("allow_in_place_tablespaces", "on")
                 .start();
     }
 
@@ -87,7 +96,10 @@ public final class WarmBench {
             if (theirs != null) sites.add(new Site(size + " MB, the other", theirs, theirShop));
             sites.forEach(site -> site.shop().open());
             for (int run = 0; run < runs; run++) {
-                for (var how : cases) change(sites, how);
+                for (var how : cases) {
+                    if (how == Case.readers) onAll(sites, site -> readers(site, size));
+                    else change(sites, how);
+                }
             }
         }
     }
@@ -124,7 +136,7 @@ public final class WarmBench {
         var primary = cluster.awaitWhole().awaitPrimary();
         primary.sql("checkpoint");
         PageCache.forget(primary.files().data().resolve("pg_tblspc"));
-        site.shop().readAllHotRows(primary);
+        Shop.readAll(primary, site.shop().hot);
         for (var standby : cluster.others(primary)) {
             standby.sql("checkpoint");
             standby.stop();
@@ -167,6 +179,34 @@ public final class WarmBench {
         note(name + ": 90 % after (at most " + seconds + ")", "s", slow);
         for (int second : List.of(1, 2, 5, 10, 20)) {
             if (second <= seconds) note(name + ": in second " + second, "tps", rates.get(second - 1));
+        }
+    }
+
+    private void readers(Site site, long megabytes) {
+        rebootStandbys(site);
+        var standby = site.cluster().others(site.cluster().awaitPrimary()).getLast();
+        var volume = site.cluster().diskOf(standby).orElseThrow().volume();
+        try (var cgroups = new Cgroups()) {
+            cgroups.limitMemory(standby.processes().stream().map(ProcessTable.Entry::pid).toList(),
+                    (BUFFERS_MEGABYTES + 16 + megabytes * 3 / 2) << 20);
+            volume.liftLimit();
+            Shop.readAll(standby, site.shop().cold);
+            volume.limit(125 << 20, IOPS);
+            var random = new Random(1);
+            var millis = new Statistics("", "", new ArrayList<>());
+            try (var session = Session.open(standby.application(), LIMIT)) {
+                for (long end = System.nanoTime() + seconds * SECOND; System.nanoTime() < end;) {
+                    long began = System.nanoTime();
+                    session.query(Shop.read(random, site.shop().cold), LIMIT);
+                    millis.values().add((System.nanoTime() - began) / 1e6);
+                    LockSupport.parkNanos(SECOND / 100);
+                }
+            }
+            note(site.name() + ": a standby's reader", "queries a second", (double) millis.values().size() / seconds);
+            note(site.name() + ": a standby's reader, median", "ms", millis.median());
+            note(site.name() + ": a standby's reader, p99", "ms", millis.quantile(0.99));
+        } catch (IOException | SqlFailure failure) {
+            throw new HarnessException("cannot read on " + standby + ": " + failure, failure);
         }
     }
 

@@ -39,6 +39,11 @@ public final class Cgroups implements AutoCloseable {
         limit("cpu", VERSION_2 ? "cpu.max" : "cpu.cfs_quota_us", percent * 1000, pids);
     }
 
+    /** What the processes have used so far is not counted. */
+    public void limitMemory(List<Long> pids, long bytes) {
+        limit("memory", VERSION_2 ? "memory.max" : "memory.limit_in_bytes", bytes, pids);
+    }
+
     public void limitProcesses(List<Long> pids, int most) {
         limit("pids", "pids.max", most, pids);
     }
