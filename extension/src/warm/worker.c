@@ -6,7 +6,6 @@
 
 #include "base/compat.h"
 
-#include <sys/resource.h>
 #include <sys/wait.h>
 
 #include "access/xlog.h"
@@ -127,8 +126,6 @@ run_child(PgrWarmRound round, const char *conninfo, StringInfo list, int64 spent
 		return false;
 	if (of_counters)
 		keep_counters(list);
-	if (round == WARM_LOAD_PAGES)
-		(void) setpriority(PRIO_PROCESS, 0, 19);
 	return pgr_warm_run(round, list, spent_us);
 }
 

@@ -60,7 +60,8 @@ class VacuumCountersTest {
             awaitCounts(next, OWED);
             change(next, Map.of("autovacuum", "on"));
             next.awaitLog("automatic vacuum of table \"quiet.public.letters\"", 0, LIMIT);
-            next.awaitLog("automatic analyze of table \"quiet.public.letters\"", 0, LIMIT);
+            Await.condition("it is analyzed", LIMIT, () -> next.sql("quiet",
+                    "select pg_stat_get_autoanalyze_count('letters'::regclass)").single().equals("1"), next::describe);
             assertThat(next.sql("select pg_stat_have_stats('relation', oid, " + dropped
                     + ") from pg_database where datname = 'quiet'").single()).as("the dropped table").isEqualTo("f");
         }
