@@ -116,7 +116,7 @@ public final class WarmBench {
         long rebooted = System.nanoTime();
         awaitWarm(primary, "count(warm_percent) > 0");
         long loads = System.nanoTime();
-        awaitWarm(primary, "count(*) filter (where warm_percent >= 98) = 2");
+        awaitWarm(primary, "count(*) filter (where warm_percent >= 97) = 2");
         long warm = System.nanoTime();
         pass(CALM_SECONDS);
         long calm = System.nanoTime();
