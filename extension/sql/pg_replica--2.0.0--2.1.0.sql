@@ -31,3 +31,22 @@ BEGIN
     END LOOP;
 END
 $column$;
+
+-- The same view, so that it knows of the new column as in a new database.
+CREATE OR REPLACE VIEW pg_replica.overview AS
+WITH nodes AS (
+    SELECT node, state, timeline,
+        CASE WHEN state = 'witness' THEN state WHEN state <> 'unreachable' OR role = 'primary' THEN role END AS role,
+        pg_size_pretty(lag_bytes + replay_lag_bytes) AS lag, attention
+    FROM pg_replica.members()
+), room AS (
+    -- What is left of 80 columns in psql, after 32 for role, timeline and the borders.
+    SELECT greatest(9, 48 - greatest(4, max(length(node))) - greatest(5, max(length(state)))
+        - greatest(3, max(length(lag)))) AS width
+    FROM nodes
+)
+SELECT node, role, state, timeline, lag,
+    (SELECT string_agg(rtrim(line[1]), chr(10))
+        FROM regexp_matches(attention, format('.{1,%s}(?: |$)|[^ ]+ ?', width), 'gn') AS line) AS attention
+FROM nodes, room
+ORDER BY node;

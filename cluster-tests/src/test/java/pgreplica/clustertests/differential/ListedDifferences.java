@@ -18,7 +18,7 @@ import java.util.stream.Stream;
  */
 record ListedDifferences(List<Line> lines) {
     static final List<String> PARTS = List.of("server", "suites", "pg_ctl", "promotion", "shutdown", "reload",
-            "standbys", "failover", "disk",
+            "standbys", "failover", "disk", "counters",
             "tools", "pgbackrest", "debian", "extensions", "slots", "commands", "quorum", "confirmed");
 
     private static final Pattern LINE = Pattern.compile("(\\w+)(?: (\\d+)-(\\d*))?(\\??): (.+)");
