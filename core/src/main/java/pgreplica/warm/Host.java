@@ -1,7 +1,7 @@
 package pgreplica.warm;
 
 /** The C side of a round. Both lists are in {@code warm/warm.h} too, in the same order. */
-@SuppressWarnings("EnumOrdinal") // PageListTest holds the order against the header.
+@SuppressWarnings("EnumOrdinal") // NativeWarmHostTest holds the order against the header.
 public interface Host {
     /** Each comment names the arguments, and behind a colon the result. */
     enum Call {

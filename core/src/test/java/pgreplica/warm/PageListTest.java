@@ -2,14 +2,9 @@ package pgreplica.warm;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.Random;
-import java.util.regex.Pattern;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import pgreplica.base.SharedNumbers.Warm;
 import pgreplica.warm.Host.Slot;
@@ -96,14 +91,5 @@ class PageListTest {
             read += machine.readPages;
         }
         assertThat(read).isPositive();
-    }
-
-    @Test
-    void theHostHasTheSameNamesInTheSameOrder() throws IOException {
-        var header = Files.readString(Path.of("../extension/src/warm/warm.h"));
-        var enums = header.substring(header.indexOf("typedef enum"), header.indexOf("} PgrWarmSlot"));
-        assertThat(Pattern.compile("WARM_(\\w+)").matcher(enums).results().map(found -> found.group(1)))
-                .containsExactlyElementsOf(Stream.<Enum<?>[]>of(Round.values(), Host.Call.values(), Slot.values())
-                        .flatMap(Arrays::stream).map(Enum::name).toList());
     }
 }

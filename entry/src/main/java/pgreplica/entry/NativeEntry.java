@@ -84,7 +84,7 @@ public final class NativeEntry {
         }
     }
 
-    @SuppressWarnings("EnumOrdinal") // PageListTest holds the order against the header.
+    @SuppressWarnings("EnumOrdinal") // NativeWarmHostTest holds the order against the header.
     @Export(name = "pgr_java_warm")
     static int warm(int round, NativeWarmHost.CallFunction host) {
         try {

@@ -16,7 +16,7 @@ final class NativeWarmHost implements Host {
         this.function = function;
     }
 
-    @SuppressWarnings("EnumOrdinal") // PageListTest holds the order against the header.
+    @SuppressWarnings("EnumOrdinal") // NativeWarmHostTest holds the order against the header.
     @Override
     public long call(Call call, byte[] data, long first, long second) {
         int number = call.ordinal();
