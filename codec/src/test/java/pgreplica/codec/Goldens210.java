@@ -10,6 +10,7 @@ import pgreplica.node.message.PeerMessage;
 import pgreplica.node.message.PeerMessage.ArchiveIsAt;
 import pgreplica.node.message.PeerMessage.CommitsEnd;
 import pgreplica.node.message.PeerMessage.SiteGivenUp;
+import pgreplica.node.message.PeerMessage.Warmth;
 
 /** The verbs and words that release 2.1.0 added. */
 final class Goldens210 {
@@ -20,6 +21,7 @@ final class Goldens210 {
                 message("histories-archived", new PeerMessage.HistoriesArchived(new Timeline(7))),
                 message("returns-soon", new PeerMessage.ReturnsSoon()),
                 message("archive-is-at", new ArchiveIsAt(new Frontier(new Timeline(7), 11, 13, 17, 12), true)),
+                message("warmth", new Warmth(73)),
                 message("weaker-commits-end", new CommitsEnd(new Timeline(3), new Lsn(0x3000148), true)));
     }
 }
