@@ -171,6 +171,19 @@ touch_pages(off_t at, size_t length)
 	return sendfile(nowhere, file, &at, length) == (ssize_t) length;
 }
 
+static void
+exchange_lists(void)
+{
+	size_t length;
+	char *last = pgr_file_read(PGR_WARM_PAGES, PGR_WARM_LIST_BYTES, &length);
+
+	(void) pgr_warm_store(PGR_WARM_PAGES, pages);
+	resetStringInfo(pages);
+	if (last != NULL)
+		appendBinaryStringInfo(pages, last, (int) length);
+	free(last);
+}
+
 static int64_t
 answer(int32_t call, uint8_t *data, int32_t size, int64_t first, int64_t second)
 {
@@ -213,6 +226,9 @@ answer(int32_t call, uint8_t *data, int32_t size, int64_t first, int64_t second)
 		case WARM_FETCHED:
 			memcpy(data, pages->data, Min(size, pages->len));
 			return pages->len;
+		case WARM_KEEP:
+			exchange_lists();
+			break;
 		case WARM_OPEN:
 			open_file(data);
 			break;

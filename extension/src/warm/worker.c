@@ -139,8 +139,11 @@ tend(struct Task *task, const char *source, int64 now)
 	char conninfo[PGR_CONNINFO_SIZE] = "";
 	clock_t began = clock();
 	StringInfo list;
+	int status;
 
-	(void) pgr_process_has_ended(child, NULL);
+	/* Nobody knows how warm a standby is that cannot get the list. */
+	if (pgr_process_has_ended(child, &status) && round == WARM_LOAD_PAGES && WIFEXITED(status) && status != 0)
+		pgr_warm->slots[WARM_PERCENT] = -1;
 	if (child->pid > 0 && (source[0] == '\0' || now / 1000 - child->forked_ms > CHILD_LIMIT_MS))
 		(void) kill(child->pid, SIGKILL);
 	if (child->pid > 0 || source[0] == '\0' || now < pgr_warm->slots[was_active ? task->soonest : task->due])

@@ -31,6 +31,8 @@ public interface Host {
         FINISH,
         /** Copies the list that was fetched into the data, as far as it fits: its length. */
         FETCHED,
+        /** Keeps that list for the next round. From now on the call before gives that of the last round. */
+        KEEP,
         /** The data is a name. The next four calls are about that file. */
         OPEN,
         /** Sets the mark of each page to 1 if it is in the kernel's cache, and to 0 if not: how many pages. */

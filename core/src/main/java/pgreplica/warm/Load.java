@@ -39,8 +39,14 @@ final class Load {
     Load(Host host) {
         this.host = host;
         pageBytes = host.get(Slot.PAGE_BYTES);
-        list = new byte[(int) host.call(Call.FETCHED, 0, 0)];
-        host.call(Call.FETCHED, list, list.length, 0);
+        list = fetched();
+        host.call(Call.KEEP, 0, 0);
+    }
+
+    private byte[] fetched() {
+        var bytes = new byte[(int) host.call(Call.FETCHED, 0, 0)];
+        host.call(Call.FETCHED, bytes, bytes.length, 0);
+        return bytes;
     }
 
     /** Returns whether there is more to read at once. */
@@ -73,14 +79,26 @@ final class Load {
         host.set(Slot.PERCENT, sum(listed) == 0 ? -1 : Division.quotient(100 * sum(cached), sum(listed)));
     }
 
-    /** One loss can be a change of the application. After two in a row, others need the memory, or it is of no use. */
+    /** One loss can be an accident. After two in a row, others need the memory, or it is of no use. */
     private boolean pagesStay(long kept) {
         if (host.now() < host.get(Slot.RESTS_UNTIL)) return false;
-        boolean lost = sum(cached) < Math.min(kept, sum(listed)) * 9 / 10;
+        boolean lost = sum(cached) < Math.min(kept, sum(listed)) * 9 / 10 && cachedOfLastList() < kept * 9 / 10;
         long losses = lost ? host.get(Slot.LOSSES) + 1 : 0;
         host.set(Slot.LOSSES, losses % 2);
         if (losses == 2) host.set(Slot.RESTS_UNTIL, host.now() + HOUR);
         return losses < 2;
+    }
+
+    /** The primary's clients may have turned to other tables, and then no page was lost. */
+    private long cachedOfLastList() {
+        var files = new PageList(fetched());
+        long found = 0;
+        for (int pages = 0; pages >= 0; pages = files.next(host, marks)) {
+            for (int page = 0; page < pages; page++) {
+                if (marks[page] > 1) found += marks[page] & 1;
+            }
+        }
+        return found;
     }
 
     /** Hotter pages go first, and then those that are here: what a backup or a scan has read only fills the rest. */

@@ -217,6 +217,16 @@ class LoadTest {
     }
 
     @Test
+    void clientsThatTurnFromTableToTableAreNoReasonToRest() {
+        for (int relation = 1; relation <= 6; relation++) {
+            primary.files.clear();
+            var file = table(relation, 1000, _ -> 2);
+            round();
+            assertThat(file.cached.cardinality()).isEqualTo(1000);
+        }
+    }
+
+    @Test
     void anIdleClusterGetsItsFirstLoadAndThenOnlyLooks() {
         var file = table(1, 1000, _ -> 2);
         primary.run(Round.LIST_PAGES);

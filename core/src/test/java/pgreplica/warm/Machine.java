@@ -44,6 +44,9 @@ final class Machine implements Host {
 
     private final long[] slots = new long[Slot.values().length];
     private final ByteArrayOutputStream written = new ByteArrayOutputStream();
+    private boolean givesLast;
+    private byte[] last = {};
+    private byte[] kept = {};
     private List<Integer> scanned;
     private File open;
     private int openRelation;
@@ -77,6 +80,7 @@ final class Machine implements Host {
             case RECALL -> slots[(int) first];
             case NOTE -> {
                 slots[(int) first] = second;
+                if (first == Slot.PAGES_DUE.ordinal()) givesLast = false; // The round ends.
                 yield 0;
             }
             case NOW -> now;
@@ -100,7 +104,13 @@ final class Machine implements Host {
                 written.reset();
                 yield 0;
             }
-            case FETCHED -> copy(list, data);
+            case FETCHED -> copy(givesLast ? last : list, data);
+            case KEEP -> {
+                givesLast = true;
+                last = kept;
+                kept = list;
+                yield 0;
+            }
             case OPEN -> {
                 assertThat(ByteBuffer.wrap(data).getInt(12)).as("the fork").isBetween(0, 2);
                 openRelation = ByteBuffer.wrap(data).getInt(8);
