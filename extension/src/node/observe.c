@@ -229,11 +229,12 @@ look_at_history(PgrObservation *out)
 	out->fork_lsn = known.fork;
 }
 
-/* The checkpointer holds this lock while it writes pg_control. */
+/* The checkpointer holds this lock while it writes pg_control.  The last voter can take none. */
 static void
 look_at_checkpoint(PgrObservation *out)
 {
-	if (known.checkpoint_on != out->timeline && LWLockConditionalAcquire(ControlFileLock, LW_SHARED))
+	if (known.checkpoint_on != out->timeline && !pgr_is_last_voter &&
+		LWLockConditionalAcquire(ControlFileLock, LW_SHARED))
 	{
 		XLogRecPtr redo;
 		TimeLineID timeline;

@@ -28,6 +28,8 @@
 
 #include "base/clock.h"
 #include "base/control_file.h"
+#include "base/files.h"
+#include "base/text.h"
 #include "fence/sync_readers.h"
 #include "node/shutdown.h"
 #include "rejoin/late_checkpoint.h"
@@ -265,7 +267,9 @@ keep_fork_from_archive(void)
 	(void) RequestXLogSwitch(false);
 	XLogArchiveMode = mode;
 	XLogFileName(name, down.at.timeline, down.at.end / wal_segment_size, wal_segment_size);
-	(void) pgr_archive_status_set(name, PGR_INHERITED);
+	/* archive_timeout may have been quicker. */
+	if (!pgr_file_exists(pgr_archive_status_path(name, PGR_DONE)))
+		(void) pgr_archive_status_set(name, PGR_INHERITED);
 	/* A running checkpoint begins one more segment.  No restore reads that, but it would only take room. */
 	if (idle_archiver != 0 && pgr_archive_status_first(PGR_READY) == 0)
 		(void) kill(idle_archiver, SIGTERM);
