@@ -83,7 +83,8 @@ public final class WarmBench {
     }
 
     private Cluster shopNodes(Optional<Path> build) {
-        return nodes(3, build).ownVolumes().set("shared_buffers", BUFFERS_MEGABYTES + "MB").set("allow_in_place_tablespaces", "on")
+        return nodes(3, build).ownVolumes().set("shared_buffers", BUFFERS_MEGABYTES + "MB")
+                .set("allow_in_place_tablespaces", "on")
                 .start();
     }
 
