@@ -240,6 +240,8 @@ class ArchiveTest {
             var second = cluster.others(first).getFirst();
             Files.writeString(Path.of(second.sql("show hba_file").single()), "host replication all all reject\n"
                     + Files.readString(Path.of(second.sql("show hba_file").single())));
+            // So it does not tell the others that the archive has its history.
+            second.sql("alter system set archive_command = 'cp %p " + archive + "/%f && sleep 600'");
             second.sql("select pg_reload_conf()");
             second.sql("select pg_replica.switchover('" + second + "', allow_loss => true)");
             var name = "%08X.history".formatted(Checks.awaitStatus(second).server().orElseThrow().timeline());

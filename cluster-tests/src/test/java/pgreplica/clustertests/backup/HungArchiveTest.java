@@ -65,6 +65,12 @@ class HungArchiveTest {
             former.sql("alter system set archive_command" + command);
             next.sql("alter system set recovery_end_command" + command);
             cluster.nodes().forEach(node -> node.sql("select pg_reload_conf()"));
+            Await.condition("the command hangs", Cluster.PRIMARY_LIMIT, () -> {
+                former.sql("select pg_logical_emit_message(true, 'filled', ''), pg_switch_wal()");
+                return !former.sql("select from pg_stat_activity where wait_event = 'ArchiveCommand'").values()
+                        .isEmpty() && former.sql("select count(*) > 1 from pg_ls_archive_statusdir()"
+                                + " where name ~ 'ready'").single().equals("t");
+            }, former::describe);
             var switchover = CompletableFuture.runAsync(() -> Checks.switchOver(former, next));
 
             var reasons = "select node from pg_replica.members() where reason ~ ";

@@ -18,6 +18,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
+import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.clustertests.support.SentStatement;
 import pgreplica.clustertests.support.SentStatement.Outcome;
@@ -57,8 +58,8 @@ public class ReadPoolTest {
     }
 
     /**
-     * With two data nodes and a witness, the node that is promoted is the only one left for readers. Only after a clean
-     * shutdown does it wait for a standby.
+     * With two data nodes and a witness, the node that is promoted is the only one left for readers. Only after a quiet
+     * switchover does it wait for a standby.
      */
     @ParameterizedTest
     @Tag("turn")
@@ -75,8 +76,14 @@ public class ReadPoolTest {
             Await.condition("the standby is synchronous", LIMIT, () -> says(address, "/sync?lag=0"),
                     cluster::describe);
 
-            if (crash) cluster.awaitPrimary().kill();
-            else cluster.awaitPrimary().stop();
+            var former = cluster.awaitPrimary();
+            if (crash) {
+                former.kill();
+            } else {
+                // Its shutdown waits for this process, so it does not come back.
+                former.freezeTitled("pg_replica watchdog");
+                Checks.switchOver(former, standby);
+            }
             var answers = new HashSet<Boolean>();
             Await.condition("the standby is promoted", Cluster.PRIMARY_LIMIT, () -> {
                 answers.add(says(address, "/read-only"));

@@ -99,6 +99,8 @@ class LostTimelineTest {
         var lost = cluster.others(former).getFirst();
         var behind = cluster.others(former).getLast();
         cluster.awaitWhole();
+        lost.sql("alter system set archive_command = 'false'");
+        lost.sql("select pg_reload_conf()");
         behind.stop();
         former.sql("create table of_others as select generate_series(1, 100000)");
         var end = former.sql("select pg_current_wal_flush_lsn()").single();

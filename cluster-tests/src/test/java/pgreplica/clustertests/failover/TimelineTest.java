@@ -145,6 +145,14 @@ class TimelineTest {
                 primary = next;
             }
             Checks.checkpoint(primary);
+            // A copy begins at the last restartpoint of the standby that gives it.
+            var replayed = "select pg_last_wal_replay_lsn() >= '" + primary.sql("select pg_current_wal_lsn()").single()
+                    + "'";
+            for (var standby : List.of(others.get(0), others.get(2))) {
+                Await.condition(standby + " has the checkpoint", LIMIT,
+                        () -> standby.sql(replayed).single().equals("t"), standby::describe);
+                Checks.checkpoint(standby);
+            }
             long mark = first.logMark();
             primary.sql("select pg_replica.reinit('" + first + "')");
             first.awaitLog("has prepared the data directory", mark, LIMIT).awaitStreaming(LIMIT);
