@@ -68,8 +68,10 @@ class HungArchiveTest {
             Await.condition("the command hangs", Cluster.PRIMARY_LIMIT, () -> {
                 former.sql("select pg_logical_emit_message(true, 'filled', ''), pg_switch_wal()");
                 return !former.sql("select from pg_stat_activity where wait_event = 'ArchiveCommand'").values()
-                        .isEmpty() && former.sql("select count(*) > 1 from pg_ls_archive_statusdir()"
-                                + " where name ~ 'ready'").single().equals("t");
+                        .isEmpty() && former
+                                .sql("select count(*) > 1 from pg_ls_archive_statusdir()"
+                                        + " where name ~ 'ready'")
+                                .single().equals("t");
             }, former::describe);
             var switchover = CompletableFuture.runAsync(() -> Checks.switchOver(former, next));
 
