@@ -33,6 +33,7 @@ final class LargeDatabase {
         long millis = dice.between(18_000, 40_000);
         world.say(primary, "NEEDS " + millis + " ms for a checkpoint");
         primary.planned.dirtyMillis = millis;
+        incident.pass(500); // The core has to learn of the WAL that comes with them.
         switchOverAfter(millis, target);
         primary.planned.dirtyMillis = 0;
     }

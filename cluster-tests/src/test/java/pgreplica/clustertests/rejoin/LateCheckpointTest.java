@@ -24,6 +24,7 @@ import pgreplica.clustertests.support.Quorums;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.ClusterBuilder;
+import pgreplica.harness.Layout;
 import pgreplica.harness.Node;
 import pgreplica.harness.NodeStatus;
 import pgreplica.harness.run.Account;
@@ -92,7 +93,6 @@ class LateCheckpointTest {
     @Test
     @Guards({P7, P11})
     @Tag("essential")
-    @Tag("turn")
     void aSecondHandoverNeedsNoCheckpointSinceTheFirst() {
         try (var cluster = site().syncMode("off").set("autovacuum", "off").start()) {
             var first = prepared(cluster);
@@ -114,10 +114,23 @@ class LateCheckpointTest {
         }
     }
 
+    @Test
+    @Guards(P11)
+    void aNodeThatTheNextPrimaryNeedsHandsOverAfterItsCheckpoint() {
+        try (var cluster = site().layout(Layout.WITNESS).syncMode("quorum").start()) {
+            var former = cluster.awaitPrimary();
+            long mark = former.logMark();
+            Checks.switchOver(former, cluster.others(former).getFirst());
+            cluster.awaitPrimaryOtherThan(former);
+            assertThat(former.logSince(mark))
+                    .containsSubsequence("checkpoint starting: shutdown", "has all WAL", "was shut down at")
+                    .doesNotContain(TAKEN_BACK, "rewinding to");
+        }
+    }
+
     /** The server dies before its checkpoint, and then at each step of a start after a clean shutdown. */
     @Test
     @Guards({P7, P11})
-    @Tag("turn")
     void aKillAtAnyStepEndsInTheSameData() throws IOException {
         assumeTrue(Exec.attempt(List.of("strace", "true")).ok(), "no strace");
         try (var cluster = site().set("autovacuum", "off").start()) {
@@ -144,7 +157,6 @@ class LateCheckpointTest {
 
     @Test
     @Guards({P7, P11})
-    @Tag("turn")
     void nothingIsTakenBackFromDataThatHasChanged() throws IOException {
         try (var cluster = site().set("autovacuum", "off").start()) {
             var changed = prepared(cluster);
@@ -170,7 +182,6 @@ class LateCheckpointTest {
     /** As after pg_archivecleanup in pg_wal. In the second round the changes after the handover cannot be seen. */
     @Test
     @Guards({P7, P11})
-    @Tag("turn")
     void nothingIsTakenBackWithoutAllWal() throws IOException {
         try (var cluster = site().set("autovacuum", "off").start()) {
             var former = prepared(cluster);
@@ -200,7 +211,6 @@ class LateCheckpointTest {
     /** The target's node worker stands still from the moment when the primary's shutdown waits for one last process. */
     @Test
     @Guards({P4, P11})
-    @Tag("turn")
     void aNodeFromWhichNobodyTookOverStartsFromItsOwnCheckpoint() {
         try (var cluster = site().start()) {
             var former = prepared(cluster);

@@ -63,7 +63,7 @@ class LoweringTest {
                 assertThat(node.sql("select current_setting(name)::int from unnest(array['max_connections',"
                         + " 'max_prepared_transactions', 'max_locks_per_transaction']) name").column(0))
                         .as(node.name()).containsExactly("50", "0", "32");
-                assertThat(Integer.parseInt(node.sql("show max_worker_processes").single())).isBetween(11, 12);
+                assertThat(Integer.parseInt(node.sql("show max_worker_processes").single())).isBetween(12, 13);
             }
             Checks.allNodesIdentical(cluster);
         }
@@ -127,7 +127,7 @@ class LoweringTest {
             cluster.awaitPrimaryOtherThan(next);
             cluster.awaitWhole();
             for (var node : cluster.nodes())
-                assertThat(Integer.parseInt(node.sql("show max_worker_processes").single())).isBetween(11, 12);
+                assertThat(Integer.parseInt(node.sql("show max_worker_processes").single())).isBetween(12, 13);
         }
     }
 

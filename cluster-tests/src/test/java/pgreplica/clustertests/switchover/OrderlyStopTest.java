@@ -77,7 +77,6 @@ class OrderlyStopTest {
 
     @Test
     @Guards(P11)
-    @Tag("turn")
     void changesWithinOneSegmentOfferTheArchiveNoFileTwice() throws IOException {
         try (var cluster = archiving()) {
             var archive = Files.createDirectory(cluster.blueprint().home().resolve("archive"));
