@@ -42,17 +42,10 @@ final class BusyClients implements AutoCloseable {
         return change("generate_series(0, " + (pages - 1) + ")");
     }
 
-    /** Writes about so much WAL for a small table, whose pages add little to a checkpoint. */
+    /** Writes about so much WAL, and leaves no page for a checkpoint. */
     static String rewrite(long megabytes) {
-        return """
-                do $$ begin
-                    create table if not exists churn as select repeat('x', 1000) as filler from generate_series(1, 7);
-                    for i in 1..%d loop
-                        set local synchronous_commit = off;
-                        update churn set filler = repeat(chr(97 + i %% 26), 1000);
-                        commit;
-                    end loop;
-                end $$""".formatted(megabytes * 130);
+        return "create table churn (filler text); insert into churn select repeat('x', 1000) from generate_series(1, "
+                + megabytes * 1000 + "); drop table churn";
     }
 
     /** An update of one row in each of these pages, which are an SQL expression for their numbers. */
