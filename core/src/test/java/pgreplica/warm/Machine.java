@@ -80,11 +80,13 @@ final class Machine implements Host {
             case RECALL -> slots[(int) first];
             case NOTE -> {
                 slots[(int) first] = second;
-                if (first == Slot.PAGES_DUE.ordinal()) givesLast = false; // The round ends.
                 yield 0;
             }
             case NOW -> now;
-            case CPU -> cpu;
+            case CPU -> {
+                givesLast = false; // Each round ends with this call.
+                yield cpu;
+            }
             case SLEEP -> now += first;
             case TEXT, VARIABLE ->
                 copy(texts.getOrDefault(new String(data, StandardCharsets.US_ASCII).split("\0")[0], "")
