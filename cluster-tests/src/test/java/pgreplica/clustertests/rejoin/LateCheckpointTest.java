@@ -83,7 +83,7 @@ class LateCheckpointTest {
 
             var log = comeBack(former);
             assertThat(log).contains(TAKEN_BACK, "was shut down in recovery").doesNotContain("rewinding to")
-                    .contains("consistent recovery state reached at " + found(log, "as a standby from (\\S+) on"));
+                    .containsPattern("consistent recovery state reached at 0/0*" + found(log, "standby from 0/(\\S+) on"));
             assertThat(control(former, "Data page checksum version")).isEqualTo("1");
             assertSamePages(next, former);
         }
@@ -92,8 +92,8 @@ class LateCheckpointTest {
     /** pg_control of the second primary still names a checkpoint of the first. */
     @Test
     @Guards({P7, P11})
-    @Tag("essential")
     void aSecondHandoverNeedsNoCheckpointSinceTheFirst() {
+        assumeTrue(site().majorVersion() < 19, "from PostgreSQL 19 on, a promotion waits for the checkpointer");
         try (var cluster = site().syncMode("off").set("autovacuum", "off").start()) {
             var first = prepared(cluster);
             var second = cluster.others(first).getFirst();
