@@ -16,6 +16,7 @@ final class PlannedWork {
     int patienceMillis;
     /** How much longer than usual the next checkpoint takes. */
     long dirtyMillis;
+    long loginMillis = 10;
     /** The start of the server whose stop is held back. */
     private int stoppedStart = -1;
     /** The start of the server that shuts down for a handover. */
@@ -127,7 +128,7 @@ final class PlannedWork {
         boolean ok = !target.load.isUnreachable && (portOnly || !target.load.refusesLogins)
                 && (host.postgres.isPrimary() || !target.load.refusesStandbys);
         int mine = ++logins;
-        host.postgres.later(10, () -> {
+        host.postgres.later(loginMillis, () -> {
             if (logins == mine) host.give(new Event.TaskDone(Event.Task.LOGIN, ok, ok ? "" : "login failed"));
         });
     }

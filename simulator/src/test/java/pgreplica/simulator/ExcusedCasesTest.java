@@ -221,6 +221,7 @@ class ExcusedCasesTest {
     void aRollingRestartIsRefusedJustAfterAHandoverHasFailedOnAllStandbys() {
         var it = new Played(3, world -> world.tellsStarts = true);
         var incident = new Incident(it.world, 1);
+        it.primary.planned.loginMillis = 60; // The handover is still being prepared when the workers die.
         incident.ask(it.primary, "failover");
         it.standbys.forEach(host -> host.postgres.killWorker());
         it.pass(500);
