@@ -86,7 +86,7 @@ class RequestedFailoverTest {
                 former.sql("checkpoint");
                 former.sql("select count(*) from unwaited");
                 long logged = former.logMark();
-                commitAfterTheCheckpointOfAFailover(former);
+                commitDuringAFailover(former);
                 var next = cluster.awaitPrimaryOtherThan(former);
                 assertThat(next.sql("select count(*) from unwaited where i = 0").single())
                         .isEqualTo(Integer.toString(round));
@@ -97,13 +97,13 @@ class RequestedFailoverTest {
         }
     }
 
-    /** That checkpoint flushes all WAL before it. */
-    private static void commitAfterTheCheckpointOfAFailover(Node primary) throws Exception {
+    /** The failover waits for the open transaction, whose commit nobody flushes. */
+    private static void commitDuringAFailover(Node primary) throws Exception {
         try (var session = Session.open(primary.superuser("postgres"), LIMIT)) {
             session.query("set synchronous_commit = off; begin; insert into unwaited values (0)", LIMIT);
             long logged = primary.logMark();
             var failover = CompletableFuture.runAsync(() -> primary.sql("select pg_replica.failover()"));
-            primary.awaitLog("checkpoint complete", logged, LIMIT);
+            primary.awaitLog("failover on request", logged, LIMIT);
             session.query("commit", LIMIT);
             failover.get();
         }
