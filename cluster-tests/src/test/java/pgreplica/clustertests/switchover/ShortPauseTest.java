@@ -13,6 +13,7 @@ import pgreplica.clustertests.support.Checks;
 import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
+import pgreplica.harness.Layout;
 import pgreplica.harness.Node;
 import pgreplica.harness.wire.Session;
 
@@ -50,7 +51,7 @@ class ShortPauseTest {
     /** A checkpoint removes old WAL after it has written pg_control. Many empty files make that take a while. */
     @Test
     void writesGoOnUntilTheCheckpointHasEnded() throws Exception {
-        try (var cluster = Cluster.of(3).set("wal_recycle", "off").start()) {
+        try (var cluster = Cluster.of(3).layout(Layout.WITNESS).syncMode("quorum").set("wal_recycle", "off").start()) {
             var primary = cluster.awaitPrimary();
             primary.sql("checkpoint");
             for (int timeline = 1; timeline <= 10_000; timeline++)
