@@ -173,6 +173,10 @@ spec:
                 configMapKeyRef: {name: pg-stopped, key: nodes, optional: true}
             - {name: PGREPLICA_SECRET, value: /etc/pg_replica/secret}
             - {name: POSTGRES_PASSWORD_FILE, value: /etc/pg_replica/password}
+            # Without a memory limit, a standby warms its cache only within this.
+            - name: PGREPLICA_MEMORY_REQUEST
+              valueFrom:
+                resourceFieldRef: {resource: requests.memory}
             - {name: PGDATA, value: /var/lib/postgresql/data/pgdata}
           ports:
             - {name: postgres, containerPort: 5432}

@@ -83,7 +83,8 @@ class LateCheckpointTest {
 
             var log = comeBack(former);
             assertThat(log).contains(TAKEN_BACK, "was shut down in recovery").doesNotContain("rewinding to")
-                    .containsPattern("consistent recovery state reached at 0/0*" + found(log, "standby from 0/(\\S+) on"));
+                    .containsPattern(
+                            "consistent recovery state reached at 0/0*" + found(log, "standby from 0/(\\S+) on"));
             assertThat(control(former, "Data page checksum version")).isEqualTo("1");
             assertSamePages(next, former);
         }
