@@ -20,6 +20,10 @@
 #define PGR_SLOT_WISHES 32
 #define PGR_COPIED_SLOTS 20 /* slots that belong to no node; further ones get no copies */
 #define PGR_TASK_DETAIL_SIZE 256
+
+/* The bits of flush_asked. */
+#define PGR_FLUSH_WRITTEN 1
+#define PGR_FLUSH_NEW_RECORD 2
 #define PGR_LATER_FILE_SIZE (PGR_IDENTITY_MAX + 64) /* the floor: an identity, and a position in the WAL */
 
 /* The roles that pg_replica.role_change_command is told. */

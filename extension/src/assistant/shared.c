@@ -65,6 +65,9 @@ pgr_assistant_checkpoint(void)
 void
 pgr_assistant_try_login(const char *node, bool port_only, bool after_restart)
 {
+	/* On a quiet database, a stream that has stalled shows only when it has something to confirm. */
+	if (after_restart)
+		pg_atomic_fetch_or_u32(&pgr_assistant->flush_asked, PGR_FLUSH_NEW_RECORD);
 	SpinLockAcquire(&pgr_assistant->mutex);
 	strlcpy(pgr_assistant->login_node, node, sizeof(pgr_assistant->login_node));
 	pgr_assistant->login_port_only = port_only;
@@ -77,7 +80,7 @@ pgr_assistant_try_login(const char *node, bool port_only, bool after_restart)
 void
 pgr_assistant_flush(void)
 {
-	pg_atomic_write_u32(&pgr_assistant->flush_asked, 1);
+	pg_atomic_fetch_or_u32(&pgr_assistant->flush_asked, PGR_FLUSH_WRITTEN);
 	pgr_assistant_wake();
 }
 

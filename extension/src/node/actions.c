@@ -8,9 +8,6 @@
 #include "postgres.h"
 
 #include "access/xlog.h"
-#include "storage/standby.h"
-
-#include "access/xlog.h"
 
 #include "assistant/assistant.h"
 #include "assistant/probes/login_trial.h"
@@ -338,15 +335,6 @@ note_logical_slots(const PgrNoteLogicalSlotsAction *action)
 	pgr_assistant_wake();
 }
 
-/* On a quiet database, a stream that has stalled shows only when it has something to confirm. */
-static void
-give_streams_a_record(PgrLoop *loop)
-{
-	(void) LogStandbySnapshot();
-	pgr_assistant_flush();
-	loop->observed_ms = 0;
-}
-
 /* These actions need a running PostgreSQL. */
 static void
 run_on_postgres(PgrLoop *loop, const PgrAction *action)
@@ -412,8 +400,6 @@ run_on_postgres(PgrLoop *loop, const PgrAction *action)
 			break;
 		case PGR_ACTION_TryLogin:
 			pgr_assistant_try_login(action->TryLogin.node, action->TryLogin.port_only, action->TryLogin.after_restart);
-			if (action->TryLogin.after_restart && !RecoveryInProgress())
-				give_streams_a_record(loop);
 			break;
 		case PGR_ACTION_TryStart:
 			pgr_login_trial_before_start(action->TryStart.primary);

@@ -128,8 +128,8 @@ tell_answers(PgrLoop *loop)
 	}
 	while (!loop->child && !loop->broken && pgr_assistant_result(&result))
 	{
-		/* A switchover waits for its target to confirm the checkpoint's WAL, so it must know where that ends. */
-		if (result.task == PGR_TASK_CHECKPOINT)
+		/* A switchover waits for its target to confirm the WAL of these tasks, so it must know where that ends. */
+		if (result.task == PGR_TASK_CHECKPOINT || result.task == PGR_TASK_LOGIN)
 		{
 			loop->observed_ms = 0;
 			tell_observation(loop, pgr_now_ms());
