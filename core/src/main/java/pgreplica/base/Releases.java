@@ -7,10 +7,14 @@ public final class Releases {
 
     private Releases() {}
 
-    /** A name that does not begin with a number is no release that is known to be old. */
     public static boolean isTooOld(String release) {
+        return isBefore(release, OLDEST_PEER);
+    }
+
+    /** A name that does not begin with a number is no release that is known to be old. */
+    public static boolean isBefore(String release, String other) {
         int rank = rank(release);
-        return rank > 0 && rank < rank(OLDEST_PEER);
+        return rank > 0 && rank < rank(other);
     }
 
     /** The first two numbers as one, so that 1.10 comes after 1.8. */

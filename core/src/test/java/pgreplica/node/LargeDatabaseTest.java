@@ -190,6 +190,17 @@ class LargeDatabaseTest {
         assertThat(cluster.last("n1", Action.ShutDown.class).orElseThrow().whole()).isFalse();
     }
 
+    @ParameterizedTest
+    @CsvSource({"2.0.0, true", "2.1.1, false", "2.10.0, false"})
+    void theWholeShutdownIsWaitedForInADowngrade(String releaseOfTarget, boolean whole) {
+        cluster.install("n2", releaseOfTarget);
+        cluster.run(4000);
+        cluster.inside("n1", turn -> turn.settings = SmallCluster.withRelease(turn.settings, "2.1.0"));
+        cluster.give("n1", request(1, "switchover", "n2"));
+        cluster.run(500);
+        assertThat(cluster.last("n1", Action.ShutDown.class).orElseThrow().whole()).isEqualTo(whole);
+    }
+
     @Test
     void theWholeShutdownIsWaitedForIfTheOthersAreNoMajority() {
         cluster.kill("n3");

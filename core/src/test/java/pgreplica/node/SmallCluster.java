@@ -548,13 +548,14 @@ final class SmallCluster {
 
     /** The node's server starts again with this release of pg_replica. */
     void install(String name, String release) {
-        inside(name, turn -> {
-            var had = turn.settings;
-            turn.settings = new Settings(had.self(), had.listed(), had.electionTimeoutMillis(), had.priority(),
-                    had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.lastPrimaryWaitMillis(), had.sync(),
-                    had.witness(), release, had.collation(), had.beforeStart(), had.wallClockOffsetMillis());
-        });
+        inside(name, turn -> turn.settings = withRelease(turn.settings, release));
         start(name);
+    }
+
+    static Settings withRelease(Settings had, String release) {
+        return new Settings(had.self(), had.listed(), had.electionTimeoutMillis(), had.priority(),
+                had.crashRestartGraceMillis(), had.maxFailoverLagBytes(), had.lastPrimaryWaitMillis(), had.sync(),
+                had.witness(), release, had.collation(), had.beforeStart(), had.wallClockOffsetMillis());
     }
 
     Optional<NodeId> open() {
