@@ -32,6 +32,8 @@ import pgreplica.harness.wire.SqlFailure;
 public final class WarmBench {
     public enum Case {
         crash, switchover,
+        /** Only what commits cost while the standbys load. The two cases above measure that, too. */
+        load,
         /** A standby's own readers, in a cgroup that has room for their pages, but not also for the primary's. */
         readers,
         /** The CPU time of the lists, on a primary whose shared buffers are full. */
@@ -43,7 +45,7 @@ public final class WarmBench {
     private static final long SECOND = 1_000_000_000;
     /** A sixth of a usual cloud volume. The application reads four times as many pages in a second. */
     private static final int IOPS = 500;
-    private static final int CALM_SECONDS = 4;
+    private static final int CALM_SECONDS = 8;
     private static final int BUFFERS_MEGABYTES = 64;
     private static final Duration LIMIT = Duration.ofMinutes(30);
 
@@ -123,9 +125,11 @@ public final class WarmBench {
         long calm = System.nanoTime();
         note(sites.getFirst().name() + ": from the reboot until warm", "s", (double) (warm - rebooted) / SECOND);
         for (var site : sites) {
-            noteCommits(site, "while ours load", loads, warm);
-            noteCommits(site, "afterwards", warm, calm);
+            double during = noteCommits(site, "while ours load", loads, warm);
+            double after = noteCommits(site, "afterwards", warm, calm);
+            note(site.name() + ": median commit longer while ours load by", "%", 100 * (during / after - 1));
         }
+        if (how == Case.load) return;
         onAll(sites, site -> watch(site, how, site.shop().between(warm, calm).size() / (double) CALM_SECONDS));
     }
 
@@ -153,12 +157,14 @@ public final class WarmBench {
                 primary::describe);
     }
 
-    private void noteCommits(Site site, String when, long from, long to) {
+    /** Returns the median. */
+    private double noteCommits(Site site, String when, long from, long to) {
         var commits = new Statistics("", "", site.shop().between(from, to).stream().filter(Shop.Done::wrote)
                 .map(Shop.Done::millis).toList());
-        if (commits.values().isEmpty()) return;
+        if (commits.values().isEmpty()) throw new HarnessException(site.name() + " had no commit " + when);
         note(site.name() + ": median commit " + when, "ms", commits.median());
         note(site.name() + ": p95 of commits " + when, "ms", commits.quantile(0.95));
+        return commits.median();
     }
 
     /** The seconds count from the former primary's last answer. */
