@@ -38,6 +38,13 @@ final class GeneratedCode {
                     "int pgr_java_start(int64_t heap_bytes) {\n    teavm_initHeap(heap_bytes, heap_bytes);\n",
                     "teavm_beforeInit() would set the locale, seed rand(), take SIGRTMIN and make a timer, all of"
                             + " which belong to Postgres. A heap of one size is never resized."),
+            new Change("constants", "main.c",
+                    "(int pgr_java_start.*\\n)(    teavm_initHeap.*\\n)"
+                            + "((?:    teavm_\\w+Class = .*\\n)+    teavm_initClasses.*\\n    teavm_initStringPool.*\\n)",
+                    "void pgr_java_prepare(void) {\n    if (teavm_classClass != NULL) return;\n$3}\n\n"
+                            + "$1    pgr_java_prepare();\n$2",
+                    "This writes into each page that has a class or a string constant. Where the postmaster has done"
+                            + " it, all its children share these pages."),
             new Change("arguments", "main.c",
                     "teavm_parseArguments\\(argc, argv\\)", "teavm_parseArguments(0, NULL)",
                     "There is no command line."),

@@ -40,6 +40,7 @@
 #include "rejoin/work.h"
 #include "restart/restart.h"
 #include "restart/trial.h"
+#include "runtime/core.h"
 #include "settings/certificate.h"
 #include "sender/outsiders.h"
 #include "settings/settings.h"
@@ -200,6 +201,7 @@ _PG_init(void)
 	pgr_failover_slots_init();
 	pgr_http_init();
 	pgr_warm_init();
+	pgr_core_prepare();
 
 	previous_shmem_startup = shmem_startup_hook;
 	shmem_startup_hook = shmem_startup;

@@ -22,6 +22,7 @@ extern int32_t pgr_java_failure(void *out, int32_t capacity);
 
 /* the generated entry function, renamed from main by the build */
 extern int pgr_java_start(int64_t heap_bytes);
+extern void pgr_java_prepare(void);
 
 /*
  * Counted by the generated collector, through a line that the build adds to
@@ -67,6 +68,12 @@ heap_can_be_had(void)
 	void *trial = mmap(NULL, PGR_CORE_HEAP, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 
 	return trial != MAP_FAILED && munmap(trial, PGR_CORE_HEAP) == 0;
+}
+
+void
+pgr_core_prepare(void)
+{
+	pgr_java_prepare();
 }
 
 int

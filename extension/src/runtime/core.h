@@ -36,6 +36,9 @@ typedef const void *(*PgrCoreHost)(char *words, int32_t n_words);
 /* Carries out a call of pgreplica.warm, and returns the result. */
 typedef int64_t (*PgrCoreWarmHost)(int32_t call, uint8_t *data, int32_t size, int64_t first, int64_t second);
 
+/* Optional, before forks that will call pgr_core_init(): they then share the constants.  It runs no Java. */
+extern void pgr_core_prepare(void);
+
 /*
  * After a negative answer of any of them the core is never entered again in
  * this process: every later call gives the same answer.
