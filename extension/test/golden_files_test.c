@@ -23,7 +23,7 @@
 #define GOLDEN_RELEASE "1.3.0"
 #include "../fuzz/silence.h"
 #include "check.h"
-#include "golden.h"
+#include "put_golden.h"
 
 #define INODE 4711
 #define CHECK(condition) CHECK_OR_SAY(condition, "%s", "")
@@ -90,19 +90,6 @@ int
 open(const char *path, int flags, ...)
 {
 	return openat(AT_FDCWD, strcmp(path, "/proc/sys/kernel/random/boot_id") == 0 ? "boot_id" : path, flags, 0600);
-}
-
-/* Replaces a file that this version has just written by its golden. */
-static void
-put_golden(const char *path)
-{
-	char golden[4096];
-	size_t length = 0;
-	char *written = pgr_file_read(path, sizeof(golden), &length);
-
-	CHECK_OR_SAY(written != NULL, ": %s", path);
-	CHECK(pgr_file_write(path, golden, golden_kept(basename(path), written, length, golden, sizeof(golden))));
-	free(written);
 }
 
 static PgrDataVerdict

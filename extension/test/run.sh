@@ -55,6 +55,9 @@ build golden_files_test golden_files_test.c ../src/state/{state_directory,identi
     ../src/rejoin/{job_file,backup_label}.c ../src/wal/{timeline_history,standby_signal}.c ../src/settings/nodes.c \
     ../src/base/{files,text,shared_text}.c ../src/peers/socket.c ../src/state/{former_limits,data_verdict}.c
 "$work/golden_files_test" "$work" "$PWD/goldens"
+build golden_notes_test golden_notes_test.c ../src/remote/other_servers.c ../src/install/secret.c \
+    ../src/base/{files,text}.c -lpq
+"$work/golden_notes_test" "$work" "$PWD/goldens"
 build golden_token_test golden_token_test.c
 "$work/golden_token_test" "$PWD/goldens"
 build data_verdict_test data_verdict_test.c ../src/state/data_verdict.c
