@@ -21,7 +21,7 @@
  * Collecting and comparing the state costs as much as several steps, so it is
  * done about once a second when idle, and half as often in the thick of it.
  */
-#define IDLE_GARBAGE (7 * PGR_CORE_GARBAGE / 2)
+#define IDLE_GARBAGE (3 * PGR_CORE_GARBAGE)
 #define BUSY_GARBAGE (8 * PGR_CORE_GARBAGE)
 #define SIGNAL_STACK_SIZE (64 * 1024)
 
