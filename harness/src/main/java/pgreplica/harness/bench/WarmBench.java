@@ -38,7 +38,7 @@ public final class WarmBench {
         readers,
         /** The CPU time of the lists, on a primary whose shared buffers are full. */
         lists,
-        /** CPU time and memory of all workers with their children, when no client has come for two minutes. */
+        /** CPU time and memory of all workers with their children, when no client has come for three minutes. */
         idle
     }
 
@@ -124,10 +124,17 @@ public final class WarmBench {
         pass(CALM_SECONDS);
         long calm = System.nanoTime();
         note(sites.getFirst().name() + ": from the reboot until warm", "s", (double) (warm - rebooted) / SECOND);
+        var ratios = new ArrayList<Double>();
         for (var site : sites) {
             double during = noteCommits(site, "while ours load", loads, warm);
             double after = noteCommits(site, "afterwards", warm, calm);
             note(site.name() + ": median commit longer while ours load by", "%", 100 * (during / after - 1));
+            ratios.add(during / after);
+        }
+        // The other cluster has had the same reboot, and the same noise of the machine.
+        if (ratios.size() > 1) {
+            note(sites.getFirst().name() + ": of that, more than the other", "%",
+                    100 * (ratios.getFirst() / ratios.getLast() - 1));
         }
         if (how == Case.load) return;
         onAll(sites, site -> watch(site, how, site.shop().between(warm, calm).size() / (double) CALM_SECONDS));
@@ -252,7 +259,7 @@ public final class WarmBench {
     private void idle() {
         try (var ours = nodes(3, Optional.empty()).layout(Layout.named("witness")).start();
                 var theirs = nodes(3, beside).layout(Layout.named("witness")).start()) {
-            pass(125);
+            pass(180);
             onAll(List.of(new Site("this build", ours, null), new Site("the other", theirs, null)), site -> {
                 var nodes = site.cluster().voters();
                 var before = nodes.stream().map(WarmBench::cpuNanos).toList();
