@@ -8,6 +8,7 @@
 
 #include <sys/wait.h>
 
+#include "access/transam.h"
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 #include "miscadmin.h"
@@ -230,20 +231,21 @@ static void
 turn(int64 now)
 {
 	static char former_source[PGR_NAME_SIZE] = "";
-	static XLogRecPtr former_end = 0;
+	static TransactionId former_xid = InvalidTransactionId;
 	static int64 told_rest = 0;
 	static bool has_forgotten = false;
 	const char *source = find_source();
 	bool standby = RecoveryInProgress();
-	XLogRecPtr end = standby ? GetXLogReplayRecPtr(NULL) : GetFlushRecPtr(NULL);
+	TransactionId xid = ReadNextTransactionId();
 
 	if (strcmp(source, former_source) != 0)
 		begin_with(source, now);
 	strlcpy(former_source, source, sizeof(former_source));
-	if (end != former_end)
+	/* A write takes a transaction ID.  The WAL would also grow by a checkpoint. */
+	if (xid != former_xid)
 		pgr_warm->slots[WARM_ACTIVE_AT] = now;
-	former_end = end;
-	pgr_warm->slots[WARM_LAG_BYTES] = (int64) (GetWalRcvFlushRecPtr(NULL, NULL) - end);
+	former_xid = xid;
+	pgr_warm->slots[WARM_LAG_BYTES] = (int64) (GetWalRcvFlushRecPtr(NULL, NULL) - GetXLogReplayRecPtr(NULL));
 	if (standby && pgr_warm->checksum != 0 && !has_forgotten)
 		pgr_counters_forget();
 	has_forgotten = pgr_warm->checksum != 0;

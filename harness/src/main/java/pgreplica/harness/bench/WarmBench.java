@@ -38,7 +38,7 @@ public final class WarmBench {
         readers,
         /** The CPU time of the lists, on a primary whose shared buffers are full. */
         lists,
-        /** CPU time and memory of all workers with their children, when no client has come for three minutes. */
+        /** CPU time and memory of all workers with their children, when no client has come for five minutes. */
         idle
     }
 
@@ -259,7 +259,8 @@ public final class WarmBench {
     private void idle() {
         try (var ours = nodes(3, Optional.empty()).layout(Layout.named("witness")).start();
                 var theirs = nodes(3, beside).layout(Layout.named("witness")).start()) {
-            pass(180);
+            // Autovacuum analyzes the new cluster in its first minutes, and that counts as a client's work.
+            pass(300);
             onAll(List.of(new Site("this build", ours, null), new Site("the other", theirs, null)), site -> {
                 var nodes = site.cluster().voters();
                 var before = nodes.stream().map(WarmBench::cpuNanos).toList();
