@@ -40,7 +40,8 @@ final class GeneratedCode {
                             + " which belong to Postgres. A heap of one size is never resized."),
             new Change("constants", "main.c",
                     "(int pgr_java_start.*\\n)(    teavm_initHeap.*\\n)"
-                            + "((?:    teavm_\\w+Class = .*\\n)+    teavm_initClasses.*\\n    teavm_initStringPool.*\\n)",
+                            + "((?:    teavm_\\w+Class = .*\\n)+"
+                            + "    teavm_initClasses.*\\n    teavm_initStringPool.*\\n)",
                     "void pgr_java_prepare(void) {\n    if (teavm_classClass != NULL) return;\n$3}\n\n"
                             + "$1    pgr_java_prepare();\n$2",
                     "This writes into each page that has a class or a string constant. Where the postmaster has done"
