@@ -56,6 +56,7 @@ stages_of_the_rest() {
     # These have limits of speed, so nothing runs beside them.
     stage cluster-tests --speed
     stage cluster-tests --pg 17 --speed "-Dtest=$(tests_that_need 17)"
+    stage libraries
     stage clients
     stage differential --pg 15,18 busy
 

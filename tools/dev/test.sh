@@ -24,8 +24,7 @@ turn_of_code() {
     echo $((${sum%% *} % 18))
 }
 
-SMALL_CHECKS=(alerts chart workflows ansible-lint first-command stages rebuild "arm64 --syntax" "lint c shell" wire
-    libraries)
+SMALL_CHECKS=(alerts chart workflows ansible-lint first-command stages rebuild "arm64 --syntax" "lint c shell" wire)
 SHORT_TWIN="twin --promises 200000 1"
 SHORT_SEARCH="--short --deviations 1 --walks 50 --seed 1"
 # ./dev test-more runs one of these. The first three compile the generated C once more, which costs more than their run.
@@ -81,6 +80,8 @@ stages_of_test_more() {
     # PostgreSQL 17, 18 and 19 take turns, and so do the slower cluster tests that no planted bug names.
     turn=$(turn_of_code)
     beside "${SMALL_CHECKS[@]}"
+    # The client libraries give a node 300 ms to answer. At the lowest priority their tests wait longer for a processor.
+    NICE=0 beside libraries
     stage translate
     [ "$(cat tools/heap-fixes.shown)" = "$(heap_fixes_key)" ] || stage heap-fixes
     # From here on no Java is compiled that another stage runs.
