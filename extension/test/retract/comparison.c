@@ -35,7 +35,7 @@
 #endif
 
 #define DIFFERENCES_MAX 8
-#define OFFSETS_PER_PAGE (BLCKSZ / sizeof(uint32))
+#define OFFSETS_PER_PAGE (BLCKSZ / sizeof(MultiXactOffset))
 #define HINTS (HEAP_XMIN_COMMITTED | HEAP_XMIN_INVALID | HEAP_XMAX_COMMITTED | HEAP_XMAX_INVALID | HEAP_COMBOCID)
 
 PG_FUNCTION_INFO_V1(differences_of_file);
@@ -305,14 +305,14 @@ entry_of(const char *directory, const char *table, uint32 page, int at)
 	return (uint8) pages[which][at];
 }
 
-static uint32
+static MultiXactOffset
 offset_of(const char *directory, uint32 multixact)
 {
-	uint32 offset = 0;
+	MultiXactOffset offset = 0;
 
-	for (int byte = 0; byte < 4; byte++)
+	for (size_t byte = 0; byte < sizeof(offset); byte++)
 		offset = offset << 8 | entry_of(directory, "pg_multixact/offsets", multixact / OFFSETS_PER_PAGE,
-										multixact % OFFSETS_PER_PAGE * 4 + byte);
+										multixact % OFFSETS_PER_PAGE * sizeof(offset) + byte);
 	return offset;
 }
 
