@@ -183,15 +183,17 @@ report_unarchived(PgrReport *to)
 	pgr_check_judge(
 		to, "unarchived WAL", files == 0 ? "none" : psprintf("%d files", files), files == 0,
 		"a former primary had not archived it, and it takes room here until archive_command has archived it",
-		psprintf("See the server log. With archive_library: bring them into the archive from pg_wal and "
-				 "from \"%s\", and remove those there.",
-				 PGR_BACKLOG_DIRECTORY));
+		psprintf(
+			"If this row stays, see the server log for the file that fails. The files are in pg_wal and in \"%s\". "
+			"With archive_library, only a primary archives them.",
+			PGR_BACKLOG_DIRECTORY));
 	if (XLogArchivingActive() && !RecoveryInProgress())
-		pgr_check_judge(to, "archive gap", "", !pgr_file_exists(PGR_GAP_FILE),
-						"a new base backup is needed: WAL may be missing or partial in the archive, and a restore "
-						"from an older backup would end there without an error",
-						"Take a base backup from this primary. After a backup from a standby, remove \"" PGR_GAP_FILE
-						"\" here.");
+		pgr_check_judge(
+			to, "archive gap", "", !pgr_file_exists(PGR_GAP_FILE),
+			"a new base backup is needed: WAL may be missing or partial in the archive, and a restore "
+			"from an older backup would end there without an error",
+			"Take a base backup from this primary. With archive_library, first archive the former primary's unarchived "
+			"WAL, which that backup releases. After a backup from a standby, remove \"" PGR_GAP_FILE "\" here.");
 	pgr_finding_get(PGR_FINDING_ARCHIVE, missing, sizeof(missing));
 	if (missing[0] != '\0' && RecoveryInProgress())
 		pgr_check_report(to, "shared archive", missing, false,

@@ -40,7 +40,8 @@ final class Metrics {
 
     private void server(Facts.Server server) {
         boolean primary = !server.recovering();
-        flag("primary", primary && server.fenceOpen() && !server.stopping(), "Whether this server can commit now.");
+        flag("primary", primary && server.fenceOpen() && !server.stopping(),
+                "Whether this server accepts writes now, even if its commits wait for standbys.");
         flag("standby", !primary, "Whether this server is a standby, or still starting.");
         flag("fenced", primary && !server.fenceOpen(),
                 "Whether this server is no standby and refuses writes all the same.");
