@@ -111,10 +111,14 @@ public final class ProcessTable {
             long resident = 0;
             long proportional = 0;
             long ownKib = 0;
-            for (var line : Files.readAllLines(Path.of("/proc/" + pid + "/smaps_rollup"))) {
-                if (line.startsWith("Rss:")) resident = number(line);
-                if (line.startsWith("Pss:")) proportional = number(line);
-                if (line.startsWith("Private_Clean:") || line.startsWith("Private_Dirty:")) ownKib += number(line);
+            boolean isServersSegment = false;
+            for (var line : Files.readAllLines(Path.of("/proc/" + pid + "/smaps"))) {
+                // Linux calls a page private that one process has mapped. Those of PostgreSQL's dynamic shared memory,
+                // such as its statistics, exist without that process too.
+                if (!Character.isUpperCase(line.charAt(0))) isServersSegment = line.contains(" /dev/shm/PostgreSQL.");
+                if (line.startsWith("Rss:")) resident += number(line);
+                if (line.startsWith("Pss:")) proportional += number(line);
+                if (line.matches("Private_(Clean|Dirty):.*") && !isServersSegment) ownKib += number(line);
             }
             long descriptors = count(Path.of("/proc/" + pid + "/fd"));
             return Optional.of(new Usage(resident, proportional, ownKib, cpuNanos(pid), wakes(pid), descriptors));
