@@ -4,8 +4,7 @@
  *
  * The first matching rule decides.  The block comes after the rules that admit the
  * replication user, and has no rule for Unix-domain sockets.  So it cannot lock out the
- * nodes or a local administrator.  A new block that only admits also comes after the node's
- * own "reject" rules, so that it does not let in whom the administrator has shut out.
+ * nodes or a local administrator.
  */
 #include "postgres.h"
 
@@ -28,28 +27,12 @@
 #define BLOCK_END BLOCK_MARK "ends here"
 #define KEEP_MARK "not shared"
 
-#define IS_IN_MAIN_FILE "(to_jsonb(r) ->> 'file_name' = current_setting('hba_file')) IS NOT FALSE"
-
 /* The last line that names the user, if such lines admit both kinds of its connections and none is in another file. */
 #define LAST_LINE_OF_NODES                                                                                 \
 	"SELECT max(line_number) FROM pg_hba_file_rules r WHERE type LIKE 'host%' AND auth_method <> 'reject'" \
 	" AND $1 = ANY (user_name) HAVING bool_or('replication' = ANY (database))"                             \
 	" AND bool_or(database && '{all," PGR_DATABASE "}')"                                                   \
-	" AND bool_and(" IS_IN_MAIN_FILE ")"
-
-/* The rules for TCP after those of the nodes.  There are none if no rules name their user. */
-#define LATER_RULES                                                                  \
-	"SELECT * FROM pg_hba_file_rules r WHERE type LIKE 'host%' AND " IS_IN_MAIN_FILE \
-	" AND line_number > (" LAST_LINE_OF_NODES ")"
-
-/* A rule that rejects everybody closes a file: no shared rule would match after it. */
-#define CLOSES_FILE                                                                              \
-	"auth_method = 'reject' AND type IN ('host', 'hostssl') AND database && '{all,replication}'" \
-	" AND 'all' = ANY (user_name) AND coalesce(netmask, address) IN ('all', '0.0.0.0', '::')"
-
-#define LAST_REJECTING_LINE                                                                                     \
-	"SELECT max(line_number) FROM (SELECT *, bool_or(" CLOSES_FILE ") OVER (ORDER BY line_number) AS is_closed" \
-	" FROM (" LATER_RULES ") later) rules WHERE auth_method = 'reject' AND is_closed IS NOT TRUE"
+	" AND bool_and((to_jsonb(r) ->> 'file_name' = current_setting('hba_file')) IS NOT FALSE)"
 
 /* " 2 7 " */
 #define LINES_OF_NODES                                                                                \
@@ -128,10 +111,14 @@ pgr_hba_block(const char *text)
 	return end == NULL ? "" : pnstrdup(begin, end - begin);
 }
 
-static bool
-has_reject(const char *text)
+bool
+pgr_hba_rejects_after_block(const char *text)
 {
-	return pgr_session_value("SELECT 'yes' WHERE $1 ~ '(?n)^[ \t]*host[^#]*[ \t]reject[[:>:]]'", text) != NULL;
+	const char *begin = strstr(text, BLOCK_BEGIN);
+	const char *end = begin == NULL ? NULL : end_of_block(begin);
+
+	return end != NULL &&
+		   pgr_session_value("SELECT 'yes' WHERE $1 ~ '(?n)^[ \t]*host[^#]*[ \t]reject[[:>:]]'", end) != NULL;
 }
 
 static char *
@@ -161,17 +148,12 @@ line_at(const char *text, long number)
 	return text;
 }
 
-/*
- * Where the replication user is not admitted by name, any rule may be the one that admits it.  A block that rejects
- * somebody must not come after an own rule that admits them.
- */
+/* Where the replication user is not admitted by name, any rule may be the one that admits it. */
 static const char *
-place_of_new_block(const char *text, const char *block)
+place_of_new_block(const char *text)
 {
-	char *last = has_reject(block) ? NULL : pgr_session_value(LAST_REJECTING_LINE, pgr_replication_user);
+	char *last = pgr_session_value(LAST_LINE_OF_NODES, pgr_replication_user);
 
-	if (last == NULL)
-		last = pgr_session_value(LAST_LINE_OF_NODES, pgr_replication_user);
 	if (last == NULL)
 		return text + strlen(text);
 	text = line_at(text, atoi(last));
@@ -215,7 +197,7 @@ with_block_restored(const char *text, char *moved, const char *block)
 	const char *begin = strstr(text, BLOCK_BEGIN);
 	const char *end = begin + Max(strlen(pgr_hba_block(text)), pgr_hba_line_length(begin));
 	long next_moved = strtol(moved, &moved, 10);
-	long first_moved = next_moved != 0 ? next_moved : count_newlines(text, place_of_new_block(text, block)) + 1;
+	long first_moved = next_moved != 0 ? next_moved : count_newlines(text, place_of_new_block(text)) + 1;
 	bool follows_nodes =
 		pgr_session_value(psprintf(MAY_MATCH_NODES, quote_literal_cstr(pgr_replication_user)), block) != NULL;
 	const char *of_nodes = follows_nodes ? pgr_session_value(LINES_OF_NODES, pgr_replication_user) : "";
@@ -255,7 +237,7 @@ pgr_hba_with_block(const char *text, Oid table, const char *rules)
 	}
 	if (begin == NULL)
 	{
-		begin = end = place_of_new_block(text, block);
+		begin = end = place_of_new_block(text);
 		if (has_rule(block, "host"))
 			pgr_hba_history_check_place(count_newlines(text, begin) + 1);
 	}
@@ -297,29 +279,5 @@ pgr_hba_obstacle(const char *text)
 			lines);
 	if (has_rule(pgr_hba_block(text), "hostssl") && strcmp(GetConfigOption("ssl", false, false), "on") != 0)
 		return "\"hostssl\" rules match no connection until you set ssl = on";
-	return NULL;
-}
-
-char *
-pgr_hba_order(const char *text, bool *needs_attention)
-{
-	const char *block = pgr_hba_block(text);
-	const char *begin = strstr(text, BLOCK_BEGIN);
-	bool rejects = has_reject(block);
-	char *opposed;
-
-	if (!has_rule(block, "host"))
-		return NULL;
-	opposed = pgr_session_value(
-		psprintf("SELECT min(line_number) FROM (%s) later WHERE line_number <= %d AND auth_method %s 'reject'",
-				 LATER_RULES, count_newlines(text, begin), rejects ? "<>" : "="),
-		pgr_replication_user);
-	*needs_attention = opposed != NULL && rejects;
-	if (opposed != NULL)
-		return psprintf(
-			"line %s of pg_hba.conf %s clients before the shared rules; move their block above it if they must win",
-			opposed, rejects ? "admits" : "rejects");
-	if (has_reject(begin + strlen(block)))
-		return "the shared rules come before this node's own \"reject\" rules; move those above them if they must win";
 	return NULL;
 }

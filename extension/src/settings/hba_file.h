@@ -20,6 +20,9 @@ extern bool pgr_hba_has_block(const char *text, Oid table);
 /* The block of shared rules with its two marks, or an empty text. */
 extern char *pgr_hba_block(const char *text);
 
+/* Whether a "reject" rule for TCP follows the block, so that a shared rule can override it.  Needs a transaction. */
+extern bool pgr_hba_rejects_after_block(const char *text);
+
 /*
  * The file's text with these shared rules, or without any if "rules" is NULL.  Raises an error for a rule that may not
  * be shared.  Needs a transaction.
@@ -34,11 +37,5 @@ extern bool pgr_hba_record_block(const char *text);
 
 /* Why a valid file does not give the shared rules, or their removal, the full effect; or NULL.  Needs a transaction. */
 extern char *pgr_hba_obstacle(const char *text);
-
-/*
- * What the order of the shared and the node's own rules means for a "reject" among them, or NULL.  "needs_attention" is
- * set if an own rule may admit whom a shared one rejects.  Needs a transaction.
- */
-extern char *pgr_hba_order(const char *text, bool *needs_attention);
 
 #endif /* PGR_HBA_FILE_H */

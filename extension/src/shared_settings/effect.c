@@ -57,7 +57,6 @@ answer_for_rules(bool is_shared, const char **answer)
 {
 	char *text = pgr_hba_read();
 	const char *obstacle = pgr_session_value(INVALID_LINE, NULL);
-	bool needs_attention;
 
 	/* Without a row, a block is left only if it names another table. */
 	if (!is_shared && *pgr_hba_block(text) != '\0')
@@ -71,12 +70,12 @@ answer_for_rules(bool is_shared, const char **answer)
 	(void) kill(PostmasterPid, SIGHUP);
 	if (obstacle == NULL)
 		obstacle = pgr_hba_obstacle(text);
-	needs_attention = obstacle != NULL;
-	if (obstacle == NULL)
-		obstacle = pgr_hba_order(text, &needs_attention);
-	answer[0] = needs_attention ? NEEDS_ATTENTION : "in effect";
+	answer[0] = obstacle != NULL ? NEEDS_ATTENTION : "in effect";
 	if (obstacle != NULL)
 		answer[1] = obstacle;
+	else if (pgr_hba_rejects_after_block(text))
+		answer[1] =
+			"the shared rules come before this node's own \"reject\" rules; move those above them if they must win";
 }
 
 void

@@ -15,7 +15,6 @@ import java.nio.file.Files;
 import java.nio.file.StandardCopyOption;
 import java.util.Comparator;
 import java.util.List;
-import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 
@@ -26,9 +25,7 @@ import pgreplica.clustertests.support.Guards;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
-import pgreplica.harness.wire.Session;
 import pgreplica.harness.wire.SqlFailure;
-import pgreplica.harness.wire.Target;
 
 /** set() answers by what the server has afterwards, whatever else has changed its files or its catalogs. */
 @Tag("cluster")
@@ -202,7 +199,7 @@ class InEffectTest {
         try (var cluster = Cluster.of(1).start()) {
             var node = cluster.awaitPrimary();
             for (var own : List.of(OWN, "host all own samenet scram-sha-256")) {
-                for (var tool : own.equals(OWN) ? tools.subList(0, 1) : tools) {
+                for (var tool : tools) {
                     rewrite(node, _ -> Stream.of(own, nodes, "local all postgres trust"));
                     set(node, HBA, shared);
                     rewrite(node, tool);
@@ -217,50 +214,12 @@ class InEffectTest {
                     remove(node, HBA);
                 }
             }
-            // A new block follows a "reject" by itself.
-            rewrite(node, _ -> Stream.of(OWN, nodes, "local all postgres trust"));
-            set(node, HBA, shared);
-            rewrite(node, tools.getLast());
-            assertThat(set(node, HBA, shared)).singleElement().asString().contains("in effect: line 2");
-            assertThat(users(node)).startsWith("replicator", "own");
-            remove(node, HBA);
-
             // A rule for other clients is no obstacle.
             rewrite(node, _ -> Stream.of("host all own 198.51.100.0/24 reject", "host all own ::1/128 reject", nodes,
                     "local all postgres trust"));
             set(node, HBA, shared);
             rewrite(node, Stream::sorted);
             assertThat(set(node, HBA, shared)).singleElement().asString().contains("in effect");
-        }
-    }
-
-    @Test
-    @Guards(P12)
-    @Tag("essential")
-    void aNewBlockAdmitsNobodyWhomTheNodeRejects() throws IOException, SqlFailure {
-        var everybody = "host all all all trust";
-        try (var cluster = Cluster.of(1).start()) {
-            var node = cluster.awaitPrimary();
-            node.sql("create role intern login; create role guest login; create role early login");
-            Supplier<List<String>> admitted = () -> Stream.of("early", "guest", "intern")
-                    .filter(user -> logsIn(node, user)).toList();
-            for (var closing : List.of("# open", "host all all all reject", "hostssl all all 0.0.0.0/0 reject")) {
-                Files.write(node.files().hba(),
-                        List.of("host replication,postgres replicator all scram-sha-256", "local all postgres trust",
-                                "host all early all trust", "host all intern all reject", closing,
-                                closing.startsWith("#") ? "" : OWN));
-                assertThat(set(node, HBA, everybody)).singleElement().asString().contains("in effect: line 4");
-                Await.condition("guest is let in", LIMIT, () -> admitted.get().contains("guest"), node::describe);
-                assertThat(admitted.get()).containsExactly("early", "guest");
-
-                var ban = "host all early all reject\n" + everybody;
-                assertThat(set(node, HBA, ban)).singleElement().asString().contains("needs attention: line 3");
-                remove(node, HBA);
-                // A new block that rejects somebody comes before the rule that admits them.
-                assertThat(set(node, HBA, ban)).singleElement().asString().contains("the shared rules come before");
-                Await.condition("early is shut out", LIMIT, () -> !admitted.get().contains("early"), node::describe);
-                remove(node, HBA);
-            }
         }
     }
 
@@ -322,16 +281,6 @@ class InEffectTest {
             assertThat(set(cluster.awaitPrimary(), "archive_command", "true")).singleElement().asString()
                     .endsWith("in effect");
             assertThat(problem(node, "effect of set()")).isEmpty();
-        }
-    }
-
-    private static boolean logsIn(Node node, String user) {
-        var server = node.application();
-        try (var _ = Session.open(new Target(server.host(), server.port(), "postgres", user, ""), LIMIT)) {
-            return true;
-        } catch (IOException | SqlFailure e) {
-            assertThat(e).hasFieldOrPropertyWithValue("sqlState", "28000");
-            return false;
         }
     }
 
