@@ -34,6 +34,9 @@
 
 PgrConfirmedShared *pgr_confirmed PGR_HOT_DATA = NULL;
 
+/* On a primary: how far this process has seen its WAL confirmed. */
+static XLogRecPtr vouched = InvalidXLogRecPtr;
+
 void
 pgr_confirmed_init(void)
 {
@@ -109,7 +112,6 @@ bool
 pgr_confirmed_includes(XLogRecPtr end)
 {
 	static XLogRecPtr flushed = InvalidXLogRecPtr;
-	static XLogRecPtr vouched = InvalidXLogRecPtr;
 	XLogRecPtr confirmed;
 
 	if (end <= vouched || pgr_sync_mode == PGR_SYNC_OFF)
@@ -142,9 +144,17 @@ pgr_confirmed_give_up(void)
 void
 pgr_confirmed_pause(int64 since_ms)
 {
-	int64 waited_ms = pgr_now_ms() - since_ms;
+	static XLogRecPtr former = InvalidXLogRecPtr;
+	static int64 advanced_ms = 0;
+	int64 now_ms = pgr_now_ms();
+	int64 waited_ms = now_ms - since_ms;
 
-	if (MyBackendType == B_BACKEND && waited_ms > (int64) PATIENCE_IN_TIMEOUTS * pgr_election_timeout)
+	/* Standbys that lag behind a bulk load will arrive, and an error would roll that load back. */
+	if (vouched != former)
+		advanced_ms = now_ms;
+	former = vouched;
+	if (MyBackendType == B_BACKEND &&
+		now_ms - Max(since_ms, advanced_ms) > (int64) PATIENCE_IN_TIMEOUTS * pgr_election_timeout)
 		pgr_confirmed_give_up();
 	if (waited_ms > SHORT_WAIT_MS && RecoveryInProgress())
 		(void) pgr_confirmed_ask(since_ms);

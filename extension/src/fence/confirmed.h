@@ -60,7 +60,10 @@ extern long pgr_confirmed_ask(int64 since_ms);
 extern bool pgr_confirmed_includes(XLogRecPtr end);
 extern XLogRecPtr pgr_confirmed_own_flush(TimeLineID *timeline);
 
-/* For who waits for that: sleeps between two looks, and serves interrupts.  A session's wait ends with an ERROR. */
+/*
+ * For who waits for that: sleeps between two looks, and serves interrupts.  A session's wait ends with an ERROR when no
+ * more is confirmed for long.
+ */
 extern void pgr_confirmed_pause(int64 since_ms);
 extern void pgr_confirmed_give_up(void);
 

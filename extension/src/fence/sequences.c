@@ -16,7 +16,6 @@
 #include "miscadmin.h"
 #include "storage/bufmgr.h"
 #include "tcop/pquery.h"
-#include "tcop/tcopprot.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 
@@ -30,7 +29,14 @@
 
 bool pgr_sequences_are_used PGR_HOT_DATA = false;
 
+/* Calls of nextval() that any later statement may repeat without a hook, such as those of a PL/pgSQL function. */
+static uint64 loose_calls = 0;
+/* A plan whose calls are not among those, until its executor ends.  It takes numbers only when it runs. */
+static QueryDesc *plan = NULL;
+static bool plan_has_run = false;
+
 static bool statement_has_answered = false;
+static bool insert_asks = false;
 /* A procedure has rolled back, which has released its locks.  Its variables may still hold numbers. */
 static bool locks_are_gone = false;
 
@@ -87,6 +93,13 @@ last_record_of(Oid id)
 	return end;
 }
 
+/* Since the last wait.  Otherwise a session would wait for the records of others at each statement. */
+static bool
+may_have_taken_numbers(void)
+{
+	return loose_calls > 0 || plan_has_run || locks_are_gone;
+}
+
 static void
 await_confirmation(void)
 {
@@ -94,7 +107,7 @@ await_confirmation(void)
 	List *relations;
 	ListCell *cell;
 
-	if (pgr_sync_mode == PGR_SYNC_OFF || pgr_commit_may_be_weaker())
+	if (!may_have_taken_numbers() || pgr_sync_mode == PGR_SYNC_OFF || pgr_commit_may_be_weaker())
 		return;
 	/* The next record begins behind the header of a new page, and no WAL can be flushed up to there. */
 	if (end % wal_segment_size == SizeOfXLogLongPHD || end % XLOG_BLCKSZ == SizeOfXLogShortPHD)
@@ -110,7 +123,7 @@ await_confirmation(void)
 	XLogFlush(end);
 	for (int64 since_ms = pgr_now_ms(); !pgr_confirmed_includes(end); pgr_confirmed_pause(since_ms))
 		pgr_drain_require();
-	locks_are_gone = false;
+	plan_has_run = locks_are_gone = false;
 }
 
 /* A commit that waits for standbys comes after the sequences' records, and so confirms them. */
@@ -123,7 +136,13 @@ transaction_event(XactEvent event, void *arg)
 		(XactLastRecEnd == InvalidXLogRecPtr || !TransactionIdIsValid(GetTopTransactionIdIfAny())))
 		await_confirmation();
 	pgr_sequences_are_used = locks_are_gone = event == XACT_EVENT_ABORT && ActivePortal != NULL;
-	statement_has_answered = false;
+	plan_has_run = statement_has_answered = insert_asks = false;
+	loose_calls = 0;
+}
+
+void
+pgr_sequences_fill_rows(void *unused)
+{
 }
 
 void
@@ -131,27 +150,91 @@ pgr_sequences_note_use(void)
 {
 	static bool is_registered = false;
 
+	if (error_context_stack != NULL && error_context_stack->callback == pgr_sequences_fill_rows)
+		return;
 	if (!is_registered)
 		RegisterXactCallback(transaction_event, NULL);
 	is_registered = pgr_sequences_are_used = true;
+	loose_calls++;
 }
 
-bool
-pgr_sequences_are_asked_for(const char *statement)
+uint64
+pgr_sequences_loose_calls(void)
 {
-	return statement == NULL || strcasestr(statement, "nextval") != NULL;
+	return loose_calls;
 }
 
-/* A cursor or a function that was set up earlier in the transaction calls nextval() without a hook. */
+/* A plan does not tell a call of nextval() from a default, but its text does.  A string can have many statements. */
+static bool
+asks_for_number(const QueryDesc *query)
+{
+	const PlannedStmt *planned = query->plannedstmt;
+	const char *text = query->sourceText;
+	char *own;
+	bool asks;
+
+	if (text == NULL)
+		return true;
+	if (planned->stmt_location < 0 || planned->stmt_len <= 0)
+		return strcasestr(text + Max(planned->stmt_location, 0), "nextval") != NULL;
+	own = pnstrdup(text + planned->stmt_location, planned->stmt_len);
+	asks = strcasestr(own, "nextval") != NULL;
+	pfree(own);
+	return asks;
+}
+
+static void
+forget_plan(void *unused)
+{
+	plan = NULL;
+}
+
+void
+pgr_sequences_note_plan(QueryDesc *query, uint64 loose_calls_before)
+{
+	static MemoryContextCallback at_end = {.func = forget_plan};
+	bool writes = query->operation != CMD_SELECT || query->plannedstmt->hasModifyingCTE;
+
+	if (loose_calls == loose_calls_before)
+		return;
+	/* The number of a default is as safe as its row, and needs no wait of its own. */
+	if (writes && !asks_for_number(query))
+		loose_calls = loose_calls_before;
+	else if (plan == NULL)
+	{
+		loose_calls = loose_calls_before;
+		plan = query;
+		MemoryContextRegisterResetCallback(query->estate->es_query_cxt, &at_end);
+	}
+	pgr_sequences_are_used = may_have_taken_numbers() || plan != NULL;
+}
+
+void
+pgr_sequences_note_run(QueryDesc *query)
+{
+	plan_has_run |= query == plan;
+}
+
+/* The statements of triggers and functions have other texts than the portal. */
+void
+pgr_sequences_note_end_of_run(QueryDesc *query)
+{
+	if (query->operation == CMD_INSERT && ActivePortal != NULL && query->sourceText == ActivePortal->sourceText)
+		insert_asks |= asks_for_number(query);
+}
+
 void
 pgr_sequences_check_message(char type, const char *message)
 {
+	bool must_wait;
+
 	/* DataRow, CopyData, NoticeResponse, FunctionCallResponse */
 	statement_has_answered |= type == 'D' || type == 'd' || type == 'N' || type == 'V';
 	/* CommandComplete, PortalSuspended, FunctionCallResponse */
-	if (!statement_has_answered || (type != 'C' && type != 's' && type != 'V') || !IsTransactionState())
+	if ((type != 'C' && type != 's' && type != 'V') || !IsTransactionState())
 		return;
-	statement_has_answered = false;
-	if (type != 'C' || strncmp(message, "INSERT", 6) != 0 || pgr_sequences_are_asked_for(debug_query_string))
+	must_wait = statement_has_answered && (type != 'C' || strncmp(message, "INSERT", 6) != 0 || insert_asks);
+	statement_has_answered = insert_asks = false;
+	if (must_wait)
 		await_confirmation();
 }
