@@ -201,6 +201,22 @@ class LargeDatabaseTest {
         assertThat(cluster.last("n1", Action.ShutDown.class).orElseThrow().whole()).isEqualTo(whole);
     }
 
+    /** While n3 replays, only n1 can confirm the commits of n2. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aStopWaitsForTheWholeShutdownIfTheThirdNodeStillReplays(boolean catchesUp) {
+        found(SyncWish.Mode.QUORUM, false);
+        cluster.member("n3").halfRecordBytes = 700 << 20;
+        cluster.run(1000);
+        cluster.done.clear();
+        cluster.give("n1", STOP);
+        cluster.run(1000);
+        assertThat(cluster.last("n1", Action.Checkpoint.class)).isPresent();
+        if (catchesUp) cluster.member("n3").halfRecordBytes = 0;
+        cluster.run(16_000);
+        assertThat(cluster.last("n1", Action.ShutDown.class).orElseThrow().whole()).isEqualTo(!catchesUp);
+    }
+
     @Test
     void theWholeShutdownIsWaitedForIfTheOthersAreNoMajority() {
         cluster.kill("n3");
