@@ -30,7 +30,9 @@ final class Predecessor {
         return handedOver || !report.end().isAfter(OwnData.end(turn));
     }
 
-    /** Whether it has crashed, and so have all nodes that had heard what its commits waited for. */
+    /**
+     * Whether it has left no note of its end, and all nodes have restarted that had heard what its commits waited for.
+     */
     static boolean isForgotten(Turn turn) {
         return turn.cluster.lastServing().filter(last -> last.timeline().isAfter(turn.server.commits().timeline())
                 && !OldData.isFollowerHeard(turn, last.timeline()) && Primary.endOfStopped(turn, last).isEmpty())
