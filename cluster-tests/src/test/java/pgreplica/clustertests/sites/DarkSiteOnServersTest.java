@@ -1,6 +1,7 @@
 package pgreplica.clustertests.sites;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static pgreplica.clustertests.support.Guarantee.P11;
 import static pgreplica.clustertests.support.Guarantee.P2;
 import static pgreplica.harness.Await.LIMIT;
@@ -14,10 +15,13 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 import pgreplica.clustertests.support.Guards;
+import pgreplica.clustertests.support.Recipe;
 import pgreplica.harness.Await;
 import pgreplica.harness.Cluster;
 import pgreplica.harness.Node;
 import pgreplica.harness.run.Ports;
+import pgreplica.harness.wire.Session;
+import pgreplica.harness.wire.SqlFailure;
 
 /** A site that starts while the other one does not answer. The core's DarkSiteTest has clusters of several nodes. */
 @Tag("cluster")
@@ -28,15 +32,8 @@ class DarkSiteOnServersTest {
     @Guards({P2, P11})
     void aSiteWaitsForAnAnswerOrAConsent() throws IOException {
         try (var first = Cluster.of(1).start(); var second = Sites.found(1)) {
-            var a1 = first.awaitPrimary();
+            var a1 = pair(first, second);
             var b1 = second.nodes().getFirst();
-            a1.sql("create extension if not exists pg_replica");
-            Sites.name(second, "host=a1,a2,a3", first);
-            Sites.follow("Start the standby cluster", 0, second);
-            Sites.awaitFollowing(second, first);
-            Sites.name(first, "host=b1,b2,b3", second);
-            Await.condition("the answer is noted", LIMIT, () -> Files.exists(a1.files().state().resolve("other_site")),
-                    a1::describe);
 
             b1.stop();
             powerCycle(a1);
@@ -66,6 +63,44 @@ class DarkSiteOnServersTest {
             powerCycle(b1);
             second.awaitPrimary();
         }
+    }
+
+    /** PostgreSQL then knows too little of the running transactions to admit a session before its promotion. */
+    @Test
+    @Guards({P2, P11})
+    @Tag("turn")
+    void aSiteThatAdmitsNoSessionTakesTheConsentFromAFile() throws IOException, SqlFailure {
+        try (var first = Cluster.of(1).start(); var second = Sites.found(1)) {
+            var a1 = pair(first, second);
+            a1.sql("create table imported ()");
+            try (var importer = Session.open(a1.superuser("postgres"), LIMIT)) {
+                importer.query("begin;" + "savepoint s; insert into imported default values;".repeat(100), LIMIT);
+                a1.sql("checkpoint");
+                second.nodes().getFirst().kill();
+                a1.kill();
+            }
+            long mark = a1.logMark();
+            a1.start().awaitLog("delete the file other_site", mark, LIMIT);
+            assertThatThrownBy(() -> a1.sql("select")).hasMessageContaining("not yet accepting connections");
+
+            Recipe.in("second-site.md", HEADING).get(1)
+                    .with("/var/lib/postgresql/15/main.pg_replica/state", a1.files().state().toString())
+                    .followOn(first, a1);
+            first.awaitPrimary();
+        }
+    }
+
+    /** Returns the first site's primary, when it has noted that the second site answers. */
+    private static Node pair(Cluster first, Cluster second) throws IOException {
+        var a1 = first.awaitPrimary();
+        a1.sql("create extension if not exists pg_replica");
+        Sites.name(second, "host=a1,a2,a3", first);
+        Sites.follow("Start the standby cluster", 0, second);
+        Sites.awaitFollowing(second, first);
+        Sites.name(first, "host=b1,b2,b3", second);
+        Await.condition("the answer is noted", LIMIT, () -> Files.exists(a1.files().state().resolve("other_site")),
+                a1::describe);
+        return a1;
     }
 
     private static void powerCycle(Node node) {
