@@ -25,8 +25,12 @@ pgr_settings_tell(void)
 	initStringInfo(&facts);
 	for (int i = 0; i < pgr_n_compared; i++)
 	{
+		struct config_generic *setting = pgr_find_setting(pgr_compared[i].setting);
 		char *value = pgr_compared_value(&pgr_compared[i]);
 
+		/* A reload changes log_connections only for new sessions.  This process is to have their value. */
+		if (setting != NULL && setting->context == PGC_SU_BACKEND)
+			setting->context = PGC_SIGHUP;
 		if (value != NULL)
 			pgr_fact_add(&facts, pgr_compared[i].setting, value);
 	}

@@ -65,6 +65,9 @@ class DifferencesTest {
                     odd.sql("select pg_replica.switchover('" + cluster.others(odd).getFirst() + "', dry_run => true)")
                             .single())
                     .contains("can take over");
+            // A running process ignores a reload of this one.
+            reload(odd, Map.of("log_disconnections", "on"));
+            awaitOnAll(cluster, "log_disconnections", odd + ": on");
             reload(odd, Map.of());
             awaitOnAll(cluster, "differences between nodes", NONE);
         });
