@@ -53,6 +53,12 @@ class DowngradeTest {
                 steps.getFirst().followOn(cluster, primary);
                 for (var call : shared) primary.sql("postgres", call, LIMIT);
             }
+            for (var node : cluster.nodes()) {
+                var note = node.awaitAccepting(LIMIT).files().data().resolve("pg_wal/pg_replica.archive");
+                assertThat(note).exists();
+                steps.getLast().followOn(cluster, node);
+                assertThat(note).doesNotExist();
+            }
 
             awaitAnswer(primary, "select string_agg(version, ' ') from (" + VERSIONS + ") versions", release);
             assertThat(primary.sql("select sync_mode from pg_replica.status()").single()).isEqualTo("quorum");
