@@ -47,8 +47,7 @@ class UpgradeOnHostsTest extends OnMachines {
         }
         var readme = Readme.installation();
         var db1 = machines.getFirst();
-        var join = asPostgres(db1, readme.found()).lines().filter(line -> line.contains("pg_replica.join("))
-                .findFirst().orElseThrow();
+        var join = Readme.typing(Readme.secretIn(asPostgres(db1, readme.found())), readme.join());
         for (var host : machines.subList(1, 3)) asPostgres(host, join);
         for (var host : machines.reversed()) asRoot(host, "systemctl restart postgresql@15-main");
         Await.condition("two standbys stream", LIMIT, () -> isWhole(db1), this::logs);
