@@ -156,6 +156,8 @@ pgr_sequences_note_use(void)
 		RegisterXactCallback(transaction_event, NULL);
 	is_registered = pgr_sequences_are_used = true;
 	loose_calls++;
+	/* An argument of EXECUTE is not in the text of the prepared statement. */
+	insert_asks |= ActivePortal != NULL && ActivePortal->commandTag == CMDTAG_EXECUTE;
 }
 
 uint64
@@ -173,7 +175,8 @@ asks_for_number(const QueryDesc *query)
 	char *own;
 	bool asks;
 
-	if (text == NULL)
+	/* A body in BEGIN ATOMIC has no text. */
+	if (text == NULL || text[0] == '\0')
 		return true;
 	if (planned->stmt_location < 0 || planned->stmt_len <= 0)
 		return strcasestr(text + Max(planned->stmt_location, 0), "nextval") != NULL;

@@ -38,6 +38,8 @@ class SequencesTest {
                 as $$ begin n := nextval('shared'); rollback; end $$;
             create view numbers as select nextval('shared');
             create table orders (id bigint default nextval('shared'));
+            create function add_order() returns bigint
+                begin atomic insert into orders values (nextval('shared')) returning id; end;
             create table invoices (id bigint default next_number());
             create table lines (id bigint default nextval('shared'), n int); alter table lines owner to app;
             grant pg_execute_server_program to app;
@@ -60,6 +62,8 @@ class SequencesTest {
             "begin; do $$ begin raise notice '%', nextval('shared'); end $$",
             "begin; insert into orders values (0) returning nextval('shared')",
             "begin; prepare i as insert into orders values (0) returning nextval('shared'); execute i",
+            "begin; prepare a(bigint) as insert into orders values ($1) returning id; execute a(nextval('shared'))",
+            "begin; select add_order()",
             "begin; lock parts in access share mode; select nextval('shared')");
 
     @Test
