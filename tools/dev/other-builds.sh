@@ -7,7 +7,10 @@ maven_verify() (
     work=$(mktemp -d)
     trap 'rm -rf "$work"' EXIT
     sources | tar -cf - -T - | tar -C "$work" -xf -
-    cd "$work" && quiet_maven verify
+    cd "$work" || return
+    # ./dev test has run the tests of these four modules, but the simulations with fewer seeds.
+    quiet_maven verify -Dtest=SimulationTest -Dsurefire.failIfNoSpecifiedTests=false
+    quiet_maven verify -pl '!core,!codec,!entry,!simulator'
 )
 
 # Ubuntu's server hands these flags to every extension.

@@ -54,9 +54,9 @@ stages_that_guard_data() {
 stages_of_the_rest() {
     stage deb
     # These have limits of speed, so nothing runs beside them.
-    stage cluster-tests --speed
+    # The stage clients runs that class.
+    stage cluster-tests --speed --without=FollowPrimarySpeedTest
     stage cluster-tests --pg 17 --speed "-Dtest=$(tests_that_need 17)"
-    stage libraries
     stage clients
     stage differential --pg 15,18 busy
 
