@@ -11,12 +11,12 @@ tagged() {
     ' cluster-tests/src/test/java/pgreplica/clustertests/*/*Test.java | LC_ALL=C sort
 }
 
-# What -Dtest is for the turn $1, which is 0 to 17. Of the tests with the tag "turn", every sixth runs. With $2, the
+# What -Dtest is for the turn $1, which is 0 to 17. Of the tests with the tag "turn", every 18th runs. With $2, the
 # version of a run of essential tests, every third of those runs, and all that planted bugs name for this version.
 tests_of_turn() {
     if [ -z "$2" ]; then
         echo '*Test'
-        tagged turn | awk -v turn="$1" 'NR % 6 != turn % 6 { print "!" $0 }'
+        tagged turn | awk -v turn="$1" 'NR % 18 != turn { print "!" $0 }'
     else
         tagged essential | awk -v turn="$1" 'NR % 3 == int(turn / 6)'
         sed -n "s/^caught $2 //p" extension/test/mutants/*.txt

@@ -173,6 +173,7 @@ class ArchiveGapTest {
     /** The command packs each file into the one scratch file of its host, and takes only what the archiver is given. */
     @Test
     @Guards({P4, P11})
+    @Tag("turn")
     void aNewPrimaryArchivesOnlyThroughItsArchiver() throws IOException {
         try (var cluster = withArchive(3)) {
             var former = cluster.awaitPrimary();

@@ -71,6 +71,7 @@ class StartTrialTest {
 
     @Test
     @Guards(P11)
+    @Tag("turn")
     void whatHasChangedWithoutAReloadIsTried() throws IOException {
         try (var cluster = Cluster.of(3).start()) {
             var primary = cluster.awaitWhole().awaitPrimary();

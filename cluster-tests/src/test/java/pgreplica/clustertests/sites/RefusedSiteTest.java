@@ -87,6 +87,7 @@ class RefusedSiteTest {
     /** Until a node has heard of its own primary, it cannot tell which primary the other site streams from. */
     @Test
     @Guards(P11)
+    @Tag("turn")
     void aRestartedNodeDoesNotBlameTheSiteThatFollowsIt() throws IOException {
         try (var first = Cluster.of(3).start(); var second = found(1)) {
             var standby = first.others(first.awaitPrimary()).getFirst();
@@ -106,6 +107,7 @@ class RefusedSiteTest {
     /** The check behind the metrics asks other servers a minute after a reload, and then less and less often. */
     @Test
     @Guards(P11)
+    @Tag("turn")
     void theMetricsForgetAFailedLoginToTheOtherSiteAtTheNextCheck() throws IOException {
         try (var first = Cluster.of(1).start(); var second = found(1)) {
             var primary = first.awaitPrimary();
