@@ -128,7 +128,7 @@ class SequencesTest {
                 for (var pair : List.of("select next_number()|select next_number()",
                         "declare c cursor for select nextval('shared') from generate_series(1, 2); fetch c|fetch c",
                         "declare c cursor for select nextval('shared'); select nextval('confirmed')|fetch c",
-                        "declare c cursor for select nextval('confirmed'); declare d cursor for table numbers|fetch d")) {
+                        "declare c cursor for select nextval('shared'); declare d cursor for table numbers|fetch d")) {
                     var session = SentStatement.open(primary);
                     session.query("begin; " + pair.split("\\|", -1)[0], LIMIT);
                     sessions.put(session, pair.split("\\|", -1)[1]);
