@@ -48,7 +48,8 @@ import pgreplica.harness.wire.Session;
 @Timeout(PrintedClients.SECONDS)
 class HttpLibrariesTest {
     private static final Path CLIENTS = Path.of(System.getProperty("user.dir")).resolveSibling("clients");
-    private static final int ROUNDS = Integer.getInteger("pgreplica.rounds", 1);
+    /** All writers log in at once, on the nodes' processors. So one round can take twice as long as the next. */
+    private static final int ROUNDS = Math.max(3, Integer.getInteger("pgreplica.rounds", 1));
     /** The libraries ask once a second, so they look several times in this span. */
     private static final Duration SEVERAL_QUESTIONS = Duration.ofSeconds(4);
     private static final String WARNING = "will not be noticed";
