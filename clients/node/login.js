@@ -67,6 +67,9 @@ function connectAnew(client, config, given) {
     const password = given || fresh.password;
     Object.assign(client, state, { password });
     Object.assign(state.connectionParameters, { password });
+    // pg sends its proof when that is computed. By then the client may have the connection to another server.
+    Object(client)._handleAuthSASLContinue = (/** @type {unknown} */ message) =>
+        fresh._handleAuthSASLContinue.call({ ...client, password: client.password }, message);
     return new Promise((resolve, reject) => {
         pg.Client.prototype.connect.call(client, (/** @type {any} */ error) => (error ? reject(error) : resolve(null)));
     });

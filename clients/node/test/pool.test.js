@@ -1,5 +1,6 @@
 // CLUSTER_URL names the servers of a running cluster, with a user and a password. ./dev clients starts one.
 import assert from 'node:assert/strict';
+import { pbkdf2 } from 'node:crypto';
 import dns from 'node:dns';
 import { EventEmitter, once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -80,6 +81,29 @@ test('says what each server answered when none takes writes', async (t) => {
     await assert.rejects(session(poolOf(t, standbys)), /no server takes writes: .*read-only; .*read-only/);
     const connectionString = before.replace(/:[^:]*@$/, ':wrong@') + list + after;
     await assert.rejects(session(poolOf(t, hosts, { connectionString })), /password authentication failed/);
+});
+
+test('does not send the proof for one server to the next', async (t) => {
+    /** @type {(code: number, text: string) => Buffer} */
+    const authentication = (code, text) =>
+        Buffer.from([82, 0, 0, 0, 8 + text.length, 0, 0, 0, code, ...Buffer.from(text)]);
+    const hangsUp = await listen(t, '127.0.0.1', async (socket) => {
+        await once(socket, 'data');
+        socket.write(authentication(10, 'SCRAM-SHA-256\0\0'));
+        const nonce = String(await once(socket, 'data')).split(',r=')[1];
+        socket.end(authentication(11, `r=${nonce}x,s=c2FsdA==,i=100000`));
+    });
+    let received = '';
+    const next = await listen(t, '127.0.0.1', (socket) => {
+        socket.on('data', (data) => {
+            received += data;
+        });
+        // This takes ten times as long as the proof.
+        pbkdf2('', '', 1_000_000, 32, 'sha256', () => socket.end());
+    });
+    await assert.rejects(session(poolOf(t, [`127.0.0.1:${hangsUp}`, `127.0.0.1:${next}`], CLEAR)), /no server/);
+    assert.match(received, /user/);
+    assert.doesNotMatch(received, /,p=/);
 });
 
 test('takes an IPv6 address, and user and password beside the string', async (t) => {
