@@ -22,7 +22,7 @@ help() {
 ./dev prove [--minutes=N]        long loops, fresh seeds, planted bugs
 
 On two cores, test takes about 4 minutes after the build. With test-more it
-takes 15 to 35 minutes. The two release commands take 3 hours together.
+takes about 30 minutes. docs/internals/releasing.md has the other times.
 
 ./dev help --all                 all commands and options
 END
