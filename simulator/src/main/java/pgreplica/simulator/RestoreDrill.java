@@ -45,6 +45,7 @@ final class RestoreDrill {
         world.runUntil(world.nowMillis + 10_000);
         if (!restored.postgres.data().restored) throw new Promises.Broken("P8: restored data was replaced");
         adopts = dice.chance(0.8);
+        if (adopts) world.archive.ifPresent(archive -> archive.beginsWith(backup.wal));
     }
 
     /** Repeats the operator's call until it is carried out, and then says what is not well yet. */

@@ -36,6 +36,8 @@ final class WalArchive {
     long shutdownMillis;
     /** Where the latest base backup began, and on which WAL. */
     private File backup = new File(0, 0, 0);
+    /** The end of a later backup, with which the cluster was restored. No restore needs the segments before it. */
+    private long restoredSegment;
     /** How often a command began with a file that another one was busy with, and how many commands were killed. */
     int collisions;
     int killed;
@@ -72,6 +74,10 @@ final class WalArchive {
         if (goesOn) world.in(dice.between(500, 6000), () -> troubleUntil(endMillis, dice));
     }
 
+    void beginsWith(Wal restored) {
+        restoredSegment = restored.end() / SEGMENT_BYTES;
+    }
+
     /** Takes a base backup from the primary, and waits until it is archived and no gap is reported. */
     void takeBackup() {
         demand("a base backup does not close the gap", () -> {
@@ -89,7 +95,8 @@ final class WalArchive {
         var primary = primary();
         if (primary.archiver.reportsGap()) return false;
         var wal = primary.postgres.wal();
-        for (long segment = backup.segment(); segment < wal.end() / SEGMENT_BYTES - 2; segment++) {
+        long first = Math.max(backup.segment(), restoredSegment);
+        for (long segment = first; segment < wal.end() / SEGMENT_BYTES - 2; segment++) {
             var file = File.of(wal, segment);
             if (!has(file)) throw new Promises.Broken("P4: the archive lacks " + file.name() + ", and nobody says so");
         }
